@@ -18,13 +18,13 @@ from zyre.support.disk import leases
 from zyre.support.disk.busy_files import FileBusy
 from zyre.support.folders import in_use
 
-pytestmark = [pytest.mark.lan, pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells who has a file")]
+pytestmark = [pytest.mark.lan, pytest.mark.skipif(sys.platform == "win32", reason="any open file waits on Windows")]
 
 #: Statements that open the file ``path``, and whether it is then in use.
 PROGRAMS = {
     "log": ("file = open(path, 'ab')", True),
     "mapped": ("import mmap\nwith open(path, 'r+b') as one: file = mmap.mmap(one.fileno(), 0)", True),
-    "locked": ("import fcntl; file = open(path, 'rb'); fcntl.lockf(file, fcntl.LOCK_SH)", True),
+    "locked": ("import fcntl; file = open(path, 'rb'); fcntl.lockf(file, fcntl.LOCK_SH)", sys.platform == "linux"),
     "player": ("file = open(path, 'rb')", False),
 }
 CHANGES = {"deleted": {}, "changed": {"plan": b"newer"}, "renamed": {"moved": b"old"}}
@@ -47,6 +47,11 @@ def elsewhere(statements, path):
         yield
 
 
+@pytest.fixture(autouse=True)
+def current_listing(monkeypatch):
+    monkeypatch.setattr(in_use, "_MAX_LISTING_AGE", 0.0)
+
+
 @pytest.fixture
 def hall(tmp_path, monkeypatch):
     with SteppedHall(tmp_path, monkeypatch) as hall:
@@ -57,7 +62,6 @@ def hall(tmp_path, monkeypatch):
 def drive(request, monkeypatch):
     if request.param == "no leases":
         monkeypatch.setattr(leases, "_libc", lambda: None)
-        monkeypatch.setattr(in_use, "_MAX_LISTING_AGE", 0.0)
 
 
 def insert(path, item):
@@ -166,7 +170,7 @@ def test_a_subscription_waits_for_a_writer(tmp_path):
 
 @pytest.mark.parametrize("change", ["deleted", "changed"])
 @pytest.mark.parametrize("stays_open", [True, False])
-def test_a_file_that_is_opened_right_after_the_check_stays(change, stays_open, hall, monkeypatch):
+def test_a_file_that_is_opened_right_after_the_check_stays(change, stays_open, drive, hall, monkeypatch):
     a, b = hall.share("a", {"plan": b"old", "other": b""}), hall.share("b")
     hall.until(lambda: content(a) == content(b))
     trash, logs = hall.folders[1]._keeper.disk.trash, []
@@ -174,7 +178,8 @@ def test_a_file_that_is_opened_right_after_the_check_stays(change, stays_open, h
 
     def open_and_take(*arguments):
         if not logs:
-            logs.append((b / "plan").open("ab"))
+            # Without leases, zyre notices such a late program only by its writes.
+            logs.append((b / "plan").open("ab", buffering=-1 if leases._libc() else 0))
             logs[0].write(b" and mine")
             if not stays_open:
                 logs[0].close()

@@ -80,7 +80,7 @@ PARTS = {
             *("-k", "not every_byte"),  # the system does not change how SQLite reads a damaged byte
             ZYRE_TEST_SYSTEM="windows",
         ),
-        _pytest(*_ON_EVERY_SYSTEM, ZYRE_TEST_SYSTEM="macos"),
+        _pytest(*_ON_EVERY_SYSTEM, "tests/folders/test_files_in_use.py", ZYRE_TEST_SYSTEM="macos"),
     ],
     "windows-talks": [_run("tests.systems.wine.setup"), _emulated("-m", "full", _WITH_WINE)],
     **{

@@ -10,6 +10,8 @@ import fcntl
 import os
 import select
 import socket
+import stat
+import struct
 import sys
 import sysconfig
 import time
@@ -72,6 +74,8 @@ def behave_like_macos():
     sys.addaudithook(_refuse_names)
     fcntl.F_NOCACHE, fcntl.F_FULLFSYNC, fcntl.fcntl = _F_NOCACHE, _F_FULLFSYNC, _fcntl
     ctypes.CDLL.sysctlbyname, ctypes.CDLL.gethostuuid, ctypes.CDLL.syncfs = _sysctlbyname, _gethostuuid, None
+    ctypes.CDLL.proc_listpids, ctypes.CDLL.proc_pidinfo = _proc_listpids, _proc_pidinfo
+    ctypes.CDLL.proc_pidfdinfo = _proc_pidfdinfo
     ifaddr.get_adapters = _get_adapters
     sys.platform = "darwin"
 
@@ -148,6 +152,64 @@ def _sysctlbyname(library, name, value, size, new, new_size):
 def _gethostuuid(library, uuid, timeout):
     uuid.raw = bytes(range(16))
     return 0
+
+
+def _fields(kind, names):
+    return [(name, kind) for name in names.split()]
+
+
+class _VnodeFdInfo(ctypes.Structure):
+    """``struct vnode_fdinfo`` of <sys/proc_info.h>, with its nested structures written out."""
+
+    _fields_ = (
+        *_fields(ctypes.c_uint32, "fi_openflags fi_status"),
+        *_fields(ctypes.c_int64, "fi_offset"),
+        *_fields(ctypes.c_uint32, "fi_type fi_guardflags vst_dev"),
+        *_fields(ctypes.c_uint16, "vst_mode vst_nlink"),
+        *_fields(ctypes.c_uint64, "vst_ino"),
+        *_fields(ctypes.c_uint32, "vst_uid vst_gid"),
+        *_fields(ctypes.c_int64 * 2, "vst_atime vst_mtime vst_ctime vst_birthtime"),
+        *_fields(ctypes.c_int64, "vst_size vst_blocks"),
+        *_fields(ctypes.c_uint32, "vst_blksize vst_flags vst_gen vst_rdev"),
+        *_fields(ctypes.c_int64 * 2, "vst_qspare"),
+        *_fields(ctypes.c_int32, "vi_type vi_pad"),
+        *_fields(ctypes.c_int32 * 2, "vi_fsid"),
+    )
+
+
+def _answer(data, buffer, size):
+    """Without a buffer, libproc returns the size that it needs."""
+    if buffer is None:
+        return len(data)
+    buffer.raw = data[:size]
+    return min(size, len(data))
+
+
+def _proc_listpids(library, kind, value, buffer, size):
+    assert kind == 1
+    return _answer(b"".join(struct.pack("i", int(one)) for one in os.listdir("/proc") if one.isdigit()), buffer, size)
+
+
+def _proc_pidinfo(library, process, flavor, argument, buffer, size):
+    assert flavor == 1
+    assert isinstance(argument, ctypes.c_uint64)
+    found = b""
+    with suppress(OSError):
+        for number in os.listdir(f"/proc/{process}/fd"):
+            with suppress(OSError):
+                is_vnode = os.readlink(f"/proc/{process}/fd/{number}").startswith("/")
+                found += struct.pack("iI", int(number), 1 if is_vnode else 2)
+    return _answer(found, buffer, size)
+
+
+def _proc_pidfdinfo(library, process, number, flavor, buffer, size):
+    assert (flavor, size) == (1, ctypes.sizeof(_VnodeFdInfo))
+    try:
+        about, mode = os.stat(link := f"/proc/{process}/fd/{number}"), os.lstat(link).st_mode
+    except OSError:
+        return 0
+    flags = bool(mode & stat.S_IRUSR) | bool(mode & stat.S_IWUSR) << 1
+    return _answer(bytes(_VnodeFdInfo(fi_openflags=flags, vst_dev=about.st_dev, vst_ino=about.st_ino)), buffer, size)
 
 
 def _get_adapters(real=ifaddr.get_adapters, **options):

@@ -17,7 +17,7 @@ from zyre.support.disk.busy_files import FileBusy, is_busy
 from zyre.support.disk.descriptors import Descriptor, borrow, give_back, give_back_if_alone, lock_holder
 from zyre.support.disk.leases import is_open_elsewhere
 from zyre.support.disk.user_files import read_at
-from zyre.support.folders.writers import open_files
+from zyre.support.folders.writers import OpenFiles
 
 __all__ = ["SQLITE_HEADER", "WAITS", "UseWatch", "is_in_use", "must_wait", "require_unused"]
 
@@ -34,7 +34,7 @@ _MAX_LISTING_AGE: Final = 1.0
 
 def is_in_use(path: str | os.PathLike[str]) -> bool:
     """Whether a program has a file open for writing, has locked it, or has it open as an SQLite database. That can be
-    the program in which zyre runs. On Windows, any open file is in use. macOS does not tell, so the result is False.
+    the program in which zyre runs. On Windows, any open file is in use.
     """
     try:
         return stat.S_ISREG(os.lstat(path).st_mode) and _is_regular_file_in_use(path)
@@ -67,7 +67,7 @@ class UseWatch:
     def __enter__(self) -> Self:
         if is_busy(self._path):
             raise must_wait(self._path)
-        if _IS_LINUX:
+        if _may_be_open(self._path):
             try:
                 self._descriptor = borrow(self._path)
             except OSError:
@@ -83,15 +83,15 @@ class UseWatch:
     def was_used(self, new_path: str) -> bool:
         """Whether the file, which is now at ``new_path``, is in use or has been written. Call this only once."""
         descriptor, self._descriptor = self._descriptor, None
-        if descriptor is None:
-            return False
-        if _check_and_give_back(new_path, descriptor):
+        if descriptor is not None and _check_and_give_back(new_path, descriptor):
             return True
         try:
             now = os.lstat(new_path)
         except OSError:
             return False
-        return now.st_mtime_ns != self._about.st_mtime_ns or now.st_size != self._about.st_size
+        # A copy on another drive may have a coarser time.
+        has_new_time = now.st_dev == self._about.st_dev and now.st_mtime_ns != self._about.st_mtime_ns
+        return has_new_time or now.st_size != self._about.st_size
 
     def __exit__(self, *error: object) -> None:
         if self._descriptor is not None:
@@ -100,10 +100,17 @@ class UseWatch:
 
 
 def _is_regular_file_in_use(path: str | os.PathLike[str]) -> bool:
-    return is_busy(path) or (_IS_LINUX and _is_in_use_on_linux(path))
+    return is_busy(path) or (_may_be_open(path) and _is_in_use_on_posix(path))
 
 
-def _is_in_use_on_linux(path: str | os.PathLike[str]) -> bool:
+def _may_be_open(path: str | os.PathLike[str]) -> bool:
+    """Whether the check needs a descriptor of the file. Without leases, closing it could release a lock of the program,
+    so we avoid that for files that no process has open.
+    """
+    return _IS_LINUX or _listing.current().has_writer(path) is not None
+
+
+def _is_in_use_on_posix(path: str | os.PathLike[str]) -> bool:
     try:
         descriptor = borrow(path)
     except OSError:
@@ -128,7 +135,7 @@ def _is_used_elsewhere(path: str | os.PathLike[str], descriptor: int) -> bool:
     if is_open:
         has_writer = is_open_elsewhere(descriptor, for_writing=True)
     else:
-        has_writer = _listing.current().get(os.path.realpath(path))
+        has_writer = _listing.current().has_writer(path)
         is_open = has_writer is not None
     if has_writer or lock_holder(descriptor) is not None:
         return True
@@ -139,15 +146,15 @@ def _is_used_elsewhere(path: str | os.PathLike[str], descriptor: int) -> bool:
 
 
 class _Listing:
-    """A recent result of ``open_files``, for files on which we get no lease."""
+    """A recent list of all open files, for files on which we get no lease."""
 
     def __init__(self) -> None:
-        self._files: dict[str, bool] = {}
+        self._files: OpenFiles | None = None
         self._expires_at = 0.0
 
-    def current(self) -> dict[str, bool]:
-        if (began := time.monotonic()) >= self._expires_at:
-            self._files = open_files()
+    def current(self) -> OpenFiles:
+        if (began := time.monotonic()) >= self._expires_at or self._files is None:
+            self._files = OpenFiles()
             now = time.monotonic()
             self._expires_at = now + min(_LISTING_REUSE_FACTOR * (now - began), _MAX_LISTING_AGE)
         return self._files

@@ -13,7 +13,7 @@ from zyre.support.disk.file_attributes import copy_attributes, if_supported
 from zyre.support.disk.syncing import set_owner, write_file
 from zyre.support.disk.user_files import read_user_file
 from zyre.support.folders.changes import file_state
-from zyre.support.folders.writers import open_for_writing
+from zyre.support.folders.writers import OpenFiles
 from zyre.web.site.page import Refusal
 
 __all__ = ["read_settled", "replace_unchanged"]
@@ -55,6 +55,6 @@ def replace_unchanged(path: Path, old: bytes, new: bytes, *, keeps_time: bool = 
 
 
 def _has_writer(path: Path) -> bool:
-    """Whether a process has the file open for writing. This works only on Linux; Windows itself refuses to replace such
-    a file."""
-    return os.path.realpath(path) in open_for_writing()
+    """Whether a process has the file open for writing. Windows does not tell, but itself refuses to replace such a
+    file."""
+    return bool(OpenFiles().has_writer(path))

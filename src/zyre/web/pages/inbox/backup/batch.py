@@ -23,7 +23,7 @@ from zyre.support.disk.busy_files import is_busy
 from zyre.support.folders.changes import State, file_state
 from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.other_names import folded
-from zyre.support.folders.writers import open_for_writing
+from zyre.support.folders.writers import OpenFiles
 from zyre.web.pages.inbox.backup.ledger import Copy, Ledger
 from zyre.web.pages.inbox.backup.target import UNREADABLE, Problem, Proceed, Stamp, Target, Upload, digest_of, part_of
 from zyre.web.pages.inbox.contents import Contents
@@ -92,10 +92,10 @@ class Batch:
         return losers
 
     def _read(self, files: Mapping[str, State]) -> dict[str, Copy]:
-        wanted, busy = {}, open_for_writing()
+        wanted, open_files = {}, OpenFiles()
         for name, state in files.items():
             try:
-                if (path := str(self._contents.folder / name)) in busy or (os.name == "nt" and is_busy(path)):
+                if open_files.has_writer(path := str(self._contents.folder / name)) or is_busy(path):
                     self._problems[name] = Problem("A program on the computer still writes the file.")
                 elif self._is_unchanged(name, state):
                     digest = digest_of(self._contents.folder / name, self._proceed)
