@@ -27,6 +27,7 @@ ALONE = "tests/lan/test_large_cluster.py"
 _ON_ARM = "tests/systems/arm/test_machines.py"
 _WITH_WINE = "tests/systems/wine"
 _ON_EVERY_SYSTEM = "tests/test_node.py", "tests/engine/direct", "tests/files/test_data_connection.py"
+_WITH_BROWSERS = "tests/pages", "tests/web"
 _WINDOWS_PARTS = 4
 _WITH_OTHER_PROGRAMS = f"{PROGRAMS}{os.pathsep}{os.environ['PATH']}"
 _PARALLEL = "-n", os.environ.get("WORKERS", "5"), "--dist", "worksteal", "--durations=5"
@@ -55,7 +56,8 @@ def _long_tests(paths, without=(), **variables):
 
 
 PARTS = {
-    "lab": [_pytest("-m", "slow and not full")],
+    "lab-browsers": [_pytest("-m", "slow and not full", *_WITH_BROWSERS)],
+    "lab-others": [_pytest("-m", "slow and not full", *(f"--ignore={path}" for path in _WITH_BROWSERS))],
     **{name: [_long_tests(_paths(name))] for name in _LONG_TESTS},
     "bridges": [_run("tests.bridge.mqtt.home_assistant_setup"), _long_tests(_paths("bridges"))],
     # Qt is too large for the extra ``test``.

@@ -32,7 +32,8 @@ def test_a_word_chooses_parts_and_a_wrong_one_lists_them():
 
 
 def test_each_file_of_tests_is_in_exactly_one_part():
-    commands = [set(command) for name in PARTS.keys() - {"imitations"} for command in PARTS[name]]
+    with_long_tests = PARTS.keys() - {"imitations", *chosen(["lab"], PARTS)}
+    commands = [set(command) for name in with_long_tests for command in PARTS[name]]
     for file in ROOT.glob("tests/**/test_*.py"):
         path = PurePosixPath(file.relative_to(ROOT).as_posix())
         places = set(map(str, (path, *path.parents)))
