@@ -80,21 +80,19 @@ def _struct_fields(kind: Any) -> tuple[Field, ...]:
 
 def _dataclass_field(field: dataclasses.Field[Any]) -> Field:
     has_default = field.default is not dataclasses.MISSING or field.default_factory is not dataclasses.MISSING
-    return Field(
-        field.name,
-        field.name,
-        field.name if field.init else None,
-        field.init and not has_default,
-        defaults_to_none=field.default is None,
-    )
+    return _field_of_init(field, field.name, has_default=has_default)
 
 
 def _attrs_field(field: Any) -> Field:
     has_default = field.default is not sys.modules["attr"].NOTHING  # attrs is loaded, because it has made the class
+    return _field_of_init(field, field.alias, has_default=has_default)
+
+
+def _field_of_init(field: Any, parameter: str, *, has_default: bool) -> Field:
     return Field(
         field.name,
         field.name,
-        field.alias if field.init else None,
+        parameter if field.init else None,
         field.init and not has_default,
         defaults_to_none=field.default is None,
     )

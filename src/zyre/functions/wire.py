@@ -64,7 +64,7 @@ class StubNames(NamedTuple):
     positional: list[str]
     """The stub's names for the positional arguments, without those that ``*args`` takes."""
     defaults: list[str]
-    """The parameters that the caller has left out, and whose arguments are the stub's defaults."""
+    """The parameters that the caller has left out. Their arguments are the stub's defaults."""
 
 
 def encode_names(names: StubNames) -> bytes:

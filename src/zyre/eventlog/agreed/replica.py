@@ -689,7 +689,7 @@ class AgreedReplica(ReplicaProtocol):
         return batches
 
     def _add_gaps(self, streams: dict[StreamKey, int]) -> None:
-        """Continue each stream after the record whose number is in ``streams``."""
+        """Continue each stream after the record number that ``streams`` gives."""
         history = self.history
         # After earlier records, a gap is a loss even for a reader that has never seen its stream.
         skip = history.add_gap if history.records else history.skip
