@@ -388,10 +388,14 @@ def check_leaders(world: World, unheard: Mapping[PeerId, Collection[str]] = _NOT
             election = node.machine._elections._by_group.get(group)
             if election is not None and election.candidate and node.grant.everything:
                 candidates[group].append(node)
+    # A member that has lost power, or has crashed while its relay was down, looks like one behind a partition. So it
+    # may count until it is restarted.
+    latest, has_relays = {node.name: node for node in world.nodes}.values(), not world.network.topology.is_flat
+    counted = {*world.alive, *(node for node in latest if has_relays or node.box.power is Power.OFF)}
     for group, standing in sorted(candidates.items()):
         if group in unsure or not all(within_reach(node, world.alive).issuperset(standing) for node in standing):
             continue
-        members = {node for node in world.alive if group in node.machine.own_groups and node.grant.everything}
+        members = {node for node in counted if group in node.machine.own_groups and node.grant.everything}
         reached = members.intersection(within_reach(standing[0], world.alive))
         if len(members) > 2 and 2 * len(reached) <= len(members):
             continue  # of three or more members, only a majority has a leader
