@@ -11,6 +11,7 @@ import zyre
 from tests.groups.crowd import crowd
 from tests.support.extensions import without
 from zyre.core.elections import census
+from zyre.core.elections.known_members import Absence, KnownMembers
 
 LEASE = 3.0
 #: Seconds in which the members notice a silent one, and in which a majority then agrees to go on without it.
@@ -202,6 +203,30 @@ def test_a_program_that_restarts_on_the_silent_computer_ends_the_wait(lan):
     (b := lan.restart(b)).join("ALL")
     lan.run_for(AGREED)
     assert (gets_lock(a), gets_lock(b)) == (True, True)
+
+
+@pytest.mark.parametrize(("name", "is_successor"), [("c", True), ("twin", False)])
+def test_behind_a_relay_an_address_alone_does_not_identify_a_computer(name, is_successor):
+    known, (old, new) = KnownMembers(), (zyre.PeerId.parse(digit * 32) for digit in "12")
+    known.absent[old] = Absence("c", "tcp://192.168.1.5", "c")
+    known.welcome(new, "tcp://192.168.1.5", name)
+    assert (known.absent[old].successor == new) == is_successor
+
+
+def test_a_program_that_restarts_behind_a_relay_ends_the_wait(lan):
+    a, c = (lan.node(name, groups=["ALL"]) for name in "ac")
+    relay = lan.node("relay")
+    lan.out_of_range([a], [c])
+    lan.run_for(AGREED)
+    assert a.peers[c.uuid].link == "relayed"
+    lan.kill(relay)
+    lan.kill(c)
+    lan.run_for(AGREED)
+    assert not gets_lock(a)
+    lan.restart(relay)
+    (c := lan.restart(c)).join("ALL")
+    lan.run_for(AGREED)
+    assert (gets_lock(a), gets_lock(c)) == (True, True)
 
 
 def test_a_member_that_another_one_still_hears_keeps_counting(lan):

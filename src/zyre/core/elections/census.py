@@ -19,6 +19,7 @@ from zyre.core.peers.groups import Arrival, Departure
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY
 from zyre.core.timers import NEVER
+from zyre.endpoint import public_key_in
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.wire.elections import leases
@@ -162,8 +163,9 @@ class Census(Part):
         known, trust = count.known, self._directory.trust
         members = {one.peer for one in changes if one.peer is not None and self._is_member(count.key, one.peer)}
         gone = {one.peer: one.silent for one in changes if isinstance(one, Departure) and one.peer not in members}
+        keys = {one.peer: one.claimed_key for one in changes if isinstance(one, Departure)}
         silent = {
-            peer: Absence(last.name, _host_of(last.address))
+            peer: Absence(last.name, _host_of(last.address), _label_of(keys[peer], last.name))
             for peer, last in gone.items()
             if last is not None and last.extensions and is_voter(trust, last, *count.key)
         }
@@ -183,8 +185,12 @@ class Census(Part):
             # it has never met, and told the next newcomer to, no restart would ever end the wait.
             count.known = known = KnownMembers(ended=known.ended)
         for peer in arrived:
-            record = self._directory.by_id.get(peer)
-            known.welcome(peer, "" if record is None or record.circuit is not None else _host_of(record.address))
+            if (record := self._directory.by_id.get(peer)) is None:
+                known.welcome(peer, "")
+            else:
+                # Behind a circuit, the address belongs to another network, and several networks may have it.
+                label = None if record.circuit is None else _label_of(record.claimed_key, record.name)
+                known.welcome(peer, _host_of(record.address), label)
         for peer in arrived:
             self._inform(count, peer, now)
         if has_changed:
@@ -334,6 +340,10 @@ class Census(Part):
 
 def _host_of(address: str) -> str:
     return address.rpartition(":")[0]
+
+
+def _label_of(claimed_key: str, name: str) -> str:
+    return public_key_in(claimed_key) or name
 
 
 def _pack(peers: Iterable[PeerId]) -> bytes:

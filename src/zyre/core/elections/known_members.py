@@ -49,6 +49,8 @@ class Absence:
 
     name: str
     host: str = ""
+    label: str = ""
+    """The public key of its computer, or else its name."""
     successor: PeerId | None = None
     """A member that has arrived from the same computer since."""
     is_partner: bool = False
@@ -127,11 +129,13 @@ class KnownMembers:
         if set(silent).difference(*self.views):
             self._add_view(self.everyone(present))
 
-    def welcome(self, peer: PeerId, host: str) -> None:
+    def welcome(self, peer: PeerId, host: str, label: str | None = None) -> None:
+        """Count a member that has arrived. If other computers could have the address ``host``, too, pass the member's
+        ``label`` to tell them apart."""
         self.ended.pop(peer, None)
         if self.absent.pop(peer, None) is None and peer not in self.outdated and host:
             for absence in self.absent.values():
-                if absence.host == host:
+                if absence.host == host and label in (None, absence.label):
                     absence.successor = peer
 
     def end(self, peers: Iterable[PeerId], now: float) -> None:

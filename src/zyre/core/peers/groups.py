@@ -55,6 +55,8 @@ class Departure(NamedTuple):
     peer: PeerId
     silent: Peer | None = None
     """The peer as it was last known, if it has only fallen silent and may still be running."""
+    claimed_key: str = ""
+    """See ``HelloFields.claimed_key``."""
 
 
 class NewFollower(NamedTuple):
@@ -201,7 +203,7 @@ class Groups:
         del members[record.peer]
         if not members:
             del self._members[group]
-        self.changes.append(Departure(group, record.peer, silent))
+        self.changes.append(Departure(group, record.peer, silent, record.claimed_key))
         return True
 
     def remove(self, record: PeerRecord, *, is_silent: bool = False) -> None:
