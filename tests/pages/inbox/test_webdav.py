@@ -122,3 +122,28 @@ def test_a_file_that_a_program_writes_is_locked(web, tmp_path):
             log.write(b" two")
         assert files(tmp_path) == {"draft": b"draft", "logs/today": b"one two"}
         assert client.put("logs/today", content=b"other").is_success
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "starts",
+    [
+        [(), ("--new-link",)],
+        pytest.param([("--key", "first-key"), ("--key", "other-key"), ("--key", "first-key")], marks=pytest.mark.full),
+    ],
+    ids=["new link", "another key and back"],
+)
+def test_a_new_link_ends_all_passwords_and_a_phone_keeps_its_files(web, guest, tmp_path, starts):
+    def statuses(logins):
+        return [phone.http.request("PROPFIND", f"{phone.base}dav/", auth=login).status_code for login in logins]
+
+    ended = []
+    for options in starts:
+        host = web("inbox", tmp_path / "inbox", *options)
+        phone = guest(host.url, secret="1" * 32)
+        valid = [(one["user"], one["password"]) for one in (phone.call("account"), host.record("webdav"))]
+        assert (statuses(valid), statuses(ended)) == ([207, 207], [401] * len(ended))
+        assert phone.call("overview")["total"] == bool(ended)
+        phone.http.put(f"{phone.base}dav/a.jpg", auth=valid[0], content=b"photo")
+        ended += valid
+        host.stop()

@@ -38,6 +38,10 @@ def folder_for(name: str) -> str:
     return "" if is_system_file(folder) else folder
 
 
+def _new_password() -> dict[str, str]:
+    return {"password": new_key(_PASSWORD_CHARS)}
+
+
 def require_host(guest: Caller) -> None:
     """Raise Refusal unless the guest is the host."""
     if not guest.is_host:
@@ -47,9 +51,9 @@ def require_host(guest: Caller) -> None:
 class Accounts:
     """The WebDAV accounts of an inbox, keyed by the uuid of their guest.
 
-    Each account has a user name, a password, a folder, and the key of the link with which it was made. A guest's
-    password is valid only as long as the site keeps that link. If a guest is given another folder, its former account
-    stays under the key "UUID FOLDER".
+    Each account has a user name, a password, a folder, and the key of the link with which it was made. If the site
+    starts with another link, all accounts get new passwords, and keep their folders. If a guest is given another
+    folder, its former account stays under the key "UUID FOLDER".
     """
 
     def __init__(self, page: Page, folder: Path) -> None:
@@ -60,17 +64,19 @@ class Accounts:
         remedy = "Their phones get new accounts on the page of the inbox"
         self._accounts: dict[str, dict[str, str]] = read_records(self._path, _TITLE, loss=loss, remedy=remedy) or {}
         self._key, former = page.surroundings.key, page.surroundings.former_key
-        if not all("link" in one for one in self._accounts.values()):
-            # The accounts that version 0.3 has stored name no link, so add it now.
-            link = self._key if former is None else former
-            self._accounts = {uuid: {"link": link} | one for uuid, one in self._accounts.items()}
-            write_records(self._path, _TITLE, self._accounts)
+        # The accounts that version 0.3 has stored name no link.
+        link = self._key if former is None else former
+        renewed = {
+            uuid: one | {"link": self._key} | ({} if one.get("link", link) == self._key else _new_password())
+            for uuid, one in self._accounts.items()
+        }
+        if renewed != self._accounts:
+            self._store(renewed)
         if HOST not in self._accounts:
             self._add(HOST, HOST, "")
 
     def _add(self, uuid: str, user: str, folder: str) -> None:
-        account = {"user": user, "password": new_key(_PASSWORD_CHARS), "folder": folder, "link": self._key}
-        self._store({uuid: account})
+        self._store({uuid: {"user": user, **_new_password(), "folder": folder, "link": self._key}})
 
     def _store(self, changes: dict[str, dict[str, str]]) -> None:
         accounts = self._accounts | changes
@@ -94,8 +100,6 @@ class Accounts:
                 names = (f"{preferred} {number}" if number > 1 else preferred for number in count(1))
                 user = re.sub(r"[^a-z]", "", preferred.lower())[:12] or "phone"
                 self._add(guest.uuid, user, next(name for name in names if name.casefold() not in taken))
-            elif (former := self._accounts[guest.uuid])["link"] != self._key:
-                self._add(guest.uuid, former["user"], former["folder"])
             own = {field: self._accounts[guest.uuid][field] for field in ("user", "password", "folder")}
             return {**own, "arrived": self._arrived[self._folder / own["folder"]]}
 
@@ -108,15 +112,14 @@ class Accounts:
                 self._store({guest.uuid: account})
 
     def of_guests(self) -> list[dict[str, str]]:
-        """Return the accounts of all guests, also those of earlier links."""
+        """Return the accounts of all guests."""
         return [one for uuid, one in self._accounts.items() if uuid != HOST]
 
     def recover(self, guest: Caller, password: str) -> None:
         """Give a guest the folder with this password."""
         typed = unicodedata.normalize("NFKC", password).lower()
         given = "".join(str(unicodedata.decimal(char, char)) for char in typed if char.isalnum()).encode()
-        valid = (one for one in self.of_guests() if one["link"] == self._key)
-        wanted = next((one for one in valid if hmac.compare_digest(given, one["password"].encode())), None)
+        wanted = next((one for one in self.of_guests() if hmac.compare_digest(given, one["password"].encode())), None)
         if wanted is None:
             raise Refusal("No folder has this password.", code="wrong-password")
         self.grant(guest.uuid, wanted["folder"])
@@ -129,8 +132,7 @@ class Accounts:
             if f"{uuid} {folder}" in self._accounts or (former and former["folder"] == folder):
                 return
             self._check_capacity()
-            owners = (one for one in self.of_guests() if one["folder"] == folder)
-            wanted = max(owners, key=lambda one: one["link"] == self._key)
+            wanted = next(one for one in self.of_guests() if one["folder"] == folder)
             kept = {f"{uuid} {former['folder']}": former} if former else {}
             self._store(kept | {uuid: {field: wanted[field] for field in ("user", "password", "folder", "link")}})
 
@@ -138,12 +140,7 @@ class Accounts:
         """Return a valid password for each folder, so that the host can give it to a returning guest. Only the host may
         call this."""
         require_host(guest)
-        with self._guard:
-            uuids = {one["folder"]: uuid for uuid, one in self._accounts.items() if uuid != HOST}
-            for folder, uuid in uuids.items():
-                if self._accounts[uuid]["link"] != self._key:
-                    self._add(uuid, self._accounts[uuid]["user"], folder)
-            return {folder: self._accounts[uuid]["password"] for folder, uuid in sorted(uuids.items())}
+        return dict(sorted((one["folder"], one["password"]) for one in self.of_guests()))
 
     def folders_of(self, guest: Caller) -> frozenset[str]:
         """Return the names of all folders that a guest sees."""
@@ -154,9 +151,8 @@ class Accounts:
         return self._accounts.get(guest.uuid, {}).get("folder", "")
 
     def logins(self) -> list[Login]:
-        """Return the valid accounts."""
-        valid = (one for uuid, one in self._accounts.items() if uuid == HOST or one["link"] == self._key)
-        return [Login(one["user"], one["password"], self._folder / one["folder"]) for one in valid]
+        """Return all accounts."""
+        return [Login(one["user"], one["password"], self._folder / one["folder"]) for one in self._accounts.values()]
 
     def on_file(self, folder: Path) -> None:
         """Count a file."""
