@@ -25,6 +25,7 @@ from zyre.support.disk.modes import decode_modes, prepare_copy
 from zyre.web.pages.inbox.backup.folder import FolderTarget
 from zyre.web.pages.inbox.backup.target import Upload
 from zyre.web.pages.inbox.storage import Storage
+from zyre.web.site.page_trash import PageTrash
 
 pytestmark = pytest.mark.lan
 
@@ -177,7 +178,7 @@ def replace_by_result(path):
 
 def replace_by_upload(path):
     (draft := path.with_name("draft")).write_bytes(b"new")
-    Storage(path.parent, Mock(folder=path.parent), Mock()).put(draft, path)
+    Storage(path.parent, Mock(folder=path.parent), PageTrash(path.parent), Mock()).put(draft, path)
 
 
 def replace_by_restore(path):

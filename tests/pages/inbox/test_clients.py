@@ -1,6 +1,7 @@
 """The steps with which WebDAV clients store a file. Each must leave that file, with its date, and nothing else."""
 
 import errno
+from unittest.mock import Mock
 from urllib.parse import quote
 
 import httpx
@@ -8,8 +9,11 @@ import pytest
 
 from tests.damage.service_formats import lone_node
 from tests.pages.host import Guest
-from tests.pages.inbox.places import files
+from tests.pages.inbox.places import files, fill
+from tests.support.disk import needs_links
 from zyre.cli.start.web.run import _start_programs
+from zyre.files import Trash
+from zyre.files.trash.trash_bin import TrashBin
 from zyre.web.access.link_history import LinkHistory
 from zyre.web.access.new_links import new_invitation
 from zyre.web.pages.inbox import dav_files
@@ -130,7 +134,7 @@ def preview(dav):
     assert dav.shown() == []
     dav.move(f"{folder}/{NAME}", NAME)
     dav("DELETE", folder)
-    assert not (dav.inbox / ".zyre-replaced").exists()
+    assert not (dav.inbox / ".zyre-trash").exists()
 
 
 def cyberduck(dav):
@@ -181,3 +185,39 @@ def test_a_full_disk_is_named(dav, monkeypatch, caplog):
     monkeypatch.setattr(dav_files, "sync", fail)
     dav("PUT", "a.jpg", PHOTO, 507)
     assert (files(dav.inbox), "a.jpg was not stored" in caplog.text) == ({}, True)
+
+
+#: Each request that takes the content of Mia/old/a.jpg away, with its method, source and destination.
+LOSSES = [
+    ("PUT", "old/a.jpg", ""),
+    ("DELETE", "old/a.jpg", ""),
+    ("DELETE", "old", ""),
+    *((method, *pair) for method in ("MOVE", "COPY") for pair in (("new/a.jpg", "old/a.jpg"), ("new", "old"))),
+    *((method, "new/a.jpg", "old") for method in ("MOVE", "COPY")),
+]
+
+
+def test_whatever_a_client_removes_is_restored_singly_from_the_trash(dav):
+    for number, (method, source, destination) in enumerate(LOSSES):
+        fill(dav.inbox / "Mia" / str(number), {"old/a.jpg": PHOTO, "old/day/b.jpg": b"other", "new/a.jpg": b"new"})
+        headers = {"Destination": f"{dav.url}{number}/{destination}"} if destination else {}
+        dav(method, f"{number}/{source}", b"new" if method == "PUT" else None, **headers)
+        assert PHOTO not in files(dav.inbox / "Mia" / str(number)).values()
+        restored = Trash(dav.inbox).restore(name := f"Mia/{number}/old/a.jpg")
+        assert (restored.files, (dav.inbox / name).read_bytes()) == ([dav.inbox / name], PHOTO), LOSSES[number]
+
+
+@needs_links
+def test_a_folder_with_a_link_is_not_deleted(dav):
+    fill(dav.inbox, kept := {"Mia/old/a.jpg": PHOTO})
+    (link := dav.inbox / "Mia" / "old" / "link").symlink_to("elsewhere")
+    dav("DELETE", "old", status=403)
+    assert (files(dav.inbox), link.is_symlink()) == (kept, True)
+
+
+def test_a_file_stays_if_the_trash_has_no_room(dav, monkeypatch):
+    dav("PUT", "a.jpg", PHOTO)
+    monkeypatch.setattr(TrashBin, "_open_list", Mock(side_effect=OSError(errno.ENOSPC, "No space left on device")))
+    dav("PUT", "a.jpg", b"other", 507)
+    dav("DELETE", "a.jpg", status=507)
+    assert (files(dav.inbox / "Mia"), dav.shown()) == ({"a.jpg": PHOTO}, ["a.jpg"])

@@ -15,6 +15,7 @@ from tests.pages.inbox.places import files
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from tests.web.http_client import LOCAL
+from zyre.files import Trash
 
 
 @pytest.fixture
@@ -44,12 +45,13 @@ def test_each_phone_has_its_own_folder_and_loses_nothing(web, guest, app, tmp_pa
     assert mia.request("MOVE", "part.tmp", headers={"Destination": f"{mia.base_url}page.html"}).is_success
     assert mia.get("page.html").headers["content-disposition"] == "attachment"
     assert [mia.delete("2024").is_success, mia.delete("").is_success] == [True, False]
-    for path in ("%2e%2e/Mia 2/page.html", "..%2FMia 2%2Fpage.html", "page.html", ".zyre-replaced/"):
+    for path in ("%2e%2e/Mia 2/page.html", "..%2FMia 2%2Fpage.html", "page.html", ".zyre-trash/"):
         assert ben.get(path).status_code in (403, 404)
     assert ben.get("", auth=("mia", "wrong")).status_code == ben.get("", auth=None).status_code == 401
-    kept = files(tmp_path)
-    assert kept.pop("Mia 2/page.html") == b"<script>"
-    assert (sorted(kept.values()), {name.partition("/")[0] for name in kept}) == ([b"one", b"two"], {".zyre-replaced"})
+    assert (tmp_path / "Mia 2" / "page.html").read_bytes() == b"<script>"
+    assert sorted(os.listdir(tmp_path / "Mia 2")) == ["page.html"]
+    kept = [(file.path, file.by, file.content.read_bytes()) for file in Trash(tmp_path).files()]
+    assert kept == [("Mia 2/2024/\u00e4 b.jpg", "Mia 2", content) for content in (b"two", b"one")]
     assert host.stop() == ""
 
 

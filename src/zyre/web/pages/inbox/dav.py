@@ -20,6 +20,7 @@ from zyre.web.pages.inbox.contents import Contents
 from zyre.web.pages.inbox.dav_files import ANSWER_HEADERS, STAND_INS, Provider, is_forbidden, request
 from zyre.web.pages.inbox.logins import Logins
 from zyre.web.pages.inbox.storage import Storage
+from zyre.web.site.page_trash import PageTrash
 
 __all__ = ["Dav"]
 
@@ -77,8 +78,8 @@ class Dav:
     """The WebDAV server, as an ASGI application. After each upload, ``on_file`` is called with the folder of the
     account."""
 
-    def __init__(self, contents: Contents, logins: Logins, on_file: Callable[[Path], None]) -> None:
-        self._contents, self._logins, self._on_file = contents, logins, on_file
+    def __init__(self, contents: Contents, trash: PageTrash, logins: Logins, on_file: Callable[[Path], None]) -> None:
+        self._contents, self._trash, self._logins, self._on_file = contents, trash, logins, on_file
         self._apps: dict[Path, Any] = {}
         self._threads: Any = WSGIMiddleware(self._answer, workers=_THREADS)
 
@@ -97,7 +98,7 @@ class Dav:
             start_response("507 Insufficient Storage", [("Content-Type", "text/plain; charset=utf-8")])
             return [f"The computer cannot store files: {error.strerror}.\n".encode()]
         if folder not in self._apps:
-            storage = Storage(folder, self._contents, lambda: self._on_file(folder))
+            storage = Storage(folder, self._contents, self._trash, lambda: self._on_file(folder))
             # Another thread may have created the application at the same time; if so, keep that one.
             self._apps.setdefault(folder, _new_app(storage))
         environ["wsgidav.auth.user_name"] = environ["wsgidav.user_name"] = folder.name

@@ -61,6 +61,7 @@ _DATES: Final = ("{DAV:}getlastmodified", "{DAV:}lastmodified", "{urn:schemas-mi
 _STATUSES: Final = {
     **dict.fromkeys((errno.ENOSPC, errno.EDQUOT, errno.EFBIG), HTTP_INSUFFICIENT_STORAGE),
     **dict.fromkeys((errno.EROFS, errno.ENAMETOOLONG, errno.EINVAL, errno.EILSEQ), HTTP_FORBIDDEN),
+    **dict.fromkeys((errno.EPERM, errno.ENOTEMPTY), HTTP_FORBIDDEN),
 }
 
 _log = logging.getLogger("zyre")
@@ -106,12 +107,17 @@ def _as_on_disk(folder: Path, name: str) -> Path:
 
 
 @contextmanager
-def _locked_if_in_use() -> Iterator[None]:
-    """Respond with the status 423 if a program uses a file. wsgidav would turn FileBusy into an internal error."""
+def _specific_status() -> Iterator[None]:
+    """Respond with 423 if a program uses a file, and with the status of any other known cause. In a DELETE, MOVE or
+    COPY, wsgidav would turn each OSError into an internal error."""
     try:
         yield
     except FileBusy:
         raise DAVError(HTTP_LOCKED, "A program on the computer has this file open. Try again later.") from None
+    except OSError as error:
+        if error.errno not in _STATUSES:
+            raise
+        raise DAVError(_STATUSES[error.errno], error.strerror, src_exception=error) from None
 
 
 class _Entry(_DAVResource):  # type: ignore[misc]
@@ -133,7 +139,7 @@ class _Entry(_DAVResource):  # type: ignore[misc]
             # in the same request.
             super().set_property_value(name, value, dry_run=dry_run)
 
-    @_locked_if_in_use()
+    @_specific_status()
     def delete(self) -> None:
         if not self.path.strip("/"):
             raise DAVError(HTTP_FORBIDDEN)
@@ -157,7 +163,7 @@ class _Entry(_DAVResource):  # type: ignore[misc]
     def handle_copy(self, dest_path: str, *, depth_infinity: bool) -> bool:
         return self._is_also(dest_path)
 
-    @_locked_if_in_use()
+    @_specific_status()
     def handle_move(self, dest_path: str) -> bool:
         refuse_if_in_use(self.place)
         if self._is_also(dest_path):
@@ -172,7 +178,7 @@ class _Entry(_DAVResource):  # type: ignore[misc]
         self.move_recursive(dest_path)
         return True
 
-    @_locked_if_in_use()
+    @_specific_status()
     def move_recursive(self, dest_path: str) -> None:
         storage, target = self.provider.storage, self.provider.place_of(dest_path, self.environ)
         if self.is_collection:
@@ -193,10 +199,17 @@ class _File(_Entry, FileResource):  # type: ignore[misc]
         self._file_path, self.name = str(place), place.name
         self._draft = place.with_name(f"{_OWN}-{os.urandom(8).hex()}.part")
 
+    @_specific_status()
     def copy_move_single(self, dest_path: str, *, is_move: bool) -> None:
-        """Copy one file. We don't use wsgidav's own copy, which would fill the holes of a sparse file, and leave the
-        copy readable by other users until it is complete."""
-        copy_file(self.place, self.provider.place_of(dest_path, self.environ))
+        """Copy one file. We don't use wsgidav's own copy, which would overwrite the destination, fill the holes of a
+        sparse file, and leave the copy readable by other users until it is complete."""
+        target = self.provider.place_of(dest_path, self.environ)
+        draft = target.with_name(self._draft.name)
+        try:
+            copy_file(self.place, draft)
+            self.provider.storage.put(draft, target)
+        finally:
+            remove_file(draft)
         urls = self.get_ref_url(), self.provider.get_resource_inst(dest_path, self.environ).get_ref_url()
         if is_move:
             self.provider.prop_manager.move_properties(*urls, with_children=False, environ=self.environ)
@@ -220,7 +233,7 @@ class _File(_Entry, FileResource):  # type: ignore[misc]
         finally:
             remove_file(self._draft)
 
-    @_locked_if_in_use()
+    @_specific_status()
     def _store(self) -> None:
         headers, storage = self.environ[ANSWER_HEADERS], self.provider.storage
         # The Finder uploads with chunked encoding, and announces the length in this header.

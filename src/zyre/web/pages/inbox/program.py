@@ -39,7 +39,7 @@ def start(page: Page, folder: Path | None = None, to: str | None = None, cable: 
     copier = _copier(page, contents, to, cable) if to else None
     returning = Returning(accounts, folder)
     overview = Overview(page, contents, accounts, copier, returning)
-    page.mounts["dav"] = dav = Dav(contents, Logins(accounts.logins), accounts.on_file)
+    page.mounts["dav"] = dav = Dav(contents, page.trash(folder), Logins(accounts.logins), accounts.on_file)
     page.on_end(dav.close)
     page.call(accounts.recover)
     page.call(accounts.passwords)

@@ -1,6 +1,6 @@
 // The host's list of phones that ask for their earlier folder. It is loaded with the first request.
 import { each, find, make, t } from "./page.js";
-import { trying, write } from "./zyre-kit.js";
+import { actsOn, trying, write } from "./zyre-kit.js";
 
 /**
  * @param {import("./zyre.js").Room} room
@@ -12,11 +12,13 @@ export function showRequests(room, { requests, folders }) {
     find("#requests"),
     requests,
     ({ id }) => makeRequest(room, id, folders),
-    ({ parts }, { number }) => {
+    ({ parts }, { id, number }) => {
       write(parts.question, t("request", { number }));
       write(parts.none, t("choose-folder"));
       write(parts.allow, t("allow"));
       write(parts.decline, t("decline"));
+      const position = requests.findIndex((request) => request.id === id);
+      for (const button of [parts.allow, parts.decline]) actsOn(button, `${id} ${position}`);
     },
   );
 }

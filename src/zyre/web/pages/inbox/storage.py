@@ -1,7 +1,7 @@
 """Moves complete uploads to their final names, without ever losing an earlier file.
 
-If an app replaces or deletes a file, we keep the old one in ``.zyre-replaced``, because a backup must survive mistakes
-that are made on the phone.
+If an app replaces or deletes a file, the old one goes to the trash, because a backup must survive mistakes that are
+made on the phone.
 
 Empty files, and the Finder's ``._*`` and ``.DS_Store``, are not kept there. The Finder's files stay in the inbox until
 the Finder deletes them, but are neither shown nor copied.
@@ -9,12 +9,13 @@ the Finder deletes them, but are neither shown nor copied.
 
 from __future__ import annotations
 
+import errno
 import os
 import re
+import stat
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from datetime import date
 from itertools import takewhile
 from pathlib import Path
 from typing import Final
@@ -22,17 +23,17 @@ from typing import Final
 from zyre.files.names import free_name, numbered
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.file_attributes import move_file
-from zyre.support.disk.modes import folder_modes, make_folders, narrow, narrow_to_replaced
+from zyre.support.disk.modes import narrow_to_replaced
 from zyre.support.disk.syncing import sync_folder
 from zyre.support.disk.user_files import have_same_content
 from zyre.support.folders.in_use import is_in_use, must_wait
 from zyre.support.folders.names import is_litter
 from zyre.support.folders.walk import Walk
 from zyre.web.pages.inbox.contents import Contents
+from zyre.web.site.page_trash import PageTrash
 
 __all__ = ["Storage", "refuse_if_in_use"]
 
-_REPLACED: Final = ".zyre-replaced"
 #: Random file names that a browser invents for a chosen photo. The same photo gets a different name each time.
 _MADE_UP: Final = re.compile(r"tempImage\w{6}|(trim\.)?[0-9A-F]{8}(-[0-9A-F]{4}){3}-[0-9A-F]{12}")
 
@@ -53,12 +54,13 @@ class Storage:
     FileBusy instead of replacing or removing a file that a program uses.
     """
 
-    def __init__(self, folder: Path, contents: Contents, on_file: Callable[[], None]) -> None:
-        self.folder, self.contents, self._on_file = folder, contents, on_file
+    def __init__(self, folder: Path, contents: Contents, trash: PageTrash, on_file: Callable[[], None]) -> None:
+        self.folder, self.contents, self._trash, self._on_file = folder, contents, trash, on_file
+        self._user = "the host" if folder == contents.folder else folder.name
         self._guard = threading.RLock()
 
     def put(self, source: Path, place: Path) -> None:
-        """Move ``source`` to ``place``. If a different file is there, it is kept among the replaced files."""
+        """Move ``source`` to ``place``. If a different file is there, it goes to the trash."""
         with self._guard:
             was_complete = self.contents.note(source)
             narrow_to_replaced(source, place)
@@ -87,25 +89,26 @@ class Storage:
             return True
 
     def remove(self, place: Path) -> None:
-        """Move a file or folder to ``.zyre-replaced``. Empty ones, and the metadata files of file managers, are deleted
-        instead."""
-        inbox = self.contents.folder
+        """Move a file, or each file of a folder, to the trash. Empty files and the metadata of file managers are
+        deleted instead."""
         with self._guard:
             refuse_if_in_use(place)
+            entries = {place: place.lstat()}
             if is_folder := place.is_dir():
-                with suppress(OSError):  # fails if the folder is not empty
-                    place.rmdir()
-                    return
-            if not is_folder and (is_litter(place.name) or not place.stat().st_size):
-                remove_file(place)
-            else:
-                kept = inbox / _REPLACED / date.today().isoformat()
-                folders = place.parent.relative_to(inbox).parts
-                # A file that was deleted earlier today may occupy the name of one of these folders.
-                for part in folders:
-                    kept = free_name(kept / part, is_folder=True)
-                narrow(place, make_folders(kept, folder_modes(inbox, folders)))
-                move_file(place, free_name(kept / place.name))
-            self.contents.note(place)
+                walk = Walk(place)
+                entries |= {place / name: about for name, about in walk}
+                if walk.left_out:
+                    raise OSError(errno.EPERM, "the folder holds links or other entries that the trash cannot keep")
+            files = {path: about for path, about in entries.items() if stat.S_ISREG(about.st_mode)}
+            worthless = {path for path, about in files.items() if is_litter(path.name) or not about.st_size}
+            try:
+                self._trash.remove(*(path for path in files if path not in worthless), by=self._user)
+                for path in worthless:
+                    remove_file(path)
+            finally:
+                for path in files:
+                    self.contents.note(path)
             if is_folder:
-                self.contents.expire()
+                for path in reversed(entries):  # each folder after its subfolders
+                    if path not in files:
+                        path.rmdir()
