@@ -11,12 +11,13 @@ from tests.damage.service_formats import lone_node
 from tests.pages.host import Guest
 from tests.pages.inbox.places import files, fill
 from tests.support.disk import needs_links
+from tests.support.nodes import until
 from zyre.cli.start.web.run import _start_programs
 from zyre.files import Trash
 from zyre.files.trash.trash_bin import TrashBin
 from zyre.web.access.link_history import LinkHistory
 from zyre.web.access.new_links import new_invitation
-from zyre.web.pages.inbox import dav_files
+from zyre.web.pages.inbox import contents, dav_files
 from zyre.web.site.page import Surroundings
 from zyre.web.site.page_routes import serve_pages
 from zyre.web.site.server import Listening
@@ -221,3 +222,20 @@ def test_a_file_stays_if_the_trash_has_no_room(dav, monkeypatch):
     dav("PUT", "a.jpg", b"other", 507)
     dav("DELETE", "a.jpg", status=507)
     assert (files(dav.inbox / "Mia"), dav.shown()) == ({"a.jpg": PHOTO}, ["a.jpg"])
+
+
+def test_every_name_that_the_page_sends_is_listed_or_refused(dav):
+    names = ["scan.upload", "a.tmp", "b.PART", "#party#", "~$1.jpg", ".pending-1-a.jpg", ".hidden"]
+    for name in names:
+        dav("PUT", name, PHOTO, X_Zyre_Add="1")
+    for name in ("._a.jpg", "Thumbs.db", ".a.swp", ".zyre-a.jpg"):
+        dav("PUT", name, PHOTO, 403, X_Zyre_Add="1")
+    assert sorted(dav.shown()) == sorted(files(dav.inbox / "Mia")) == sorted(names)
+
+
+def test_a_file_that_an_app_leaves_under_a_temporary_name_is_listed(dav, monkeypatch):
+    dav("MKCOL", "#party#")
+    for name in ("scan.upload", "#party#/a.jpg", ".DS_Store"):
+        dav("PUT", name, PHOTO)
+    monkeypatch.setattr(contents, "_IDLE_SECONDS", 0.1)
+    until(lambda: sorted(dav.shown()) == ["#party#/a.jpg", "scan.upload"])

@@ -14,9 +14,11 @@ from tests.support.disk import needs_links
 from tests.support.patience import PATIENCE
 from tests.systems.left_out import ON_WINDOWS, not_under_wine
 from zyre.errors import InvalidConfig
+from zyre.web.pages.inbox import contents
 from zyre.web.pages.inbox.backup import remote
 from zyre.web.pages.inbox.backup.ledger import Copy, Ledger
 from zyre.web.pages.inbox.backup.target import Interrupted, Upload
+from zyre.web.pages.inbox.drafts import new_draft
 
 HOUR = 3600
 
@@ -71,6 +73,23 @@ def test_complete_files_are_copied_whatever_their_names(start, target):
     assert (inbox.work(), inbox.causes) == (wanted.keys(), {})
     assert sorted(files(there).values()) == sorted(wanted.values())
     assert files(there).keys() >= set(kept)
+
+
+def test_a_file_that_keeps_a_temporary_name_is_copied(start, tmp_path, monkeypatch):
+    fill(tmp_path / "inbox", wanted := {"Mia/scan.upload": b"scan"})
+    monkeypatch.setattr(contents, "_IDLE_SECONDS", 0)
+    assert (start(tmp_path / "disk").work(), files(tmp_path / "disk")) == (wanted.keys(), wanted)
+
+
+@pytest.mark.only_on_linux("does not tell which files are open")
+def test_only_abandoned_uploads_are_deleted(start, tmp_path, monkeypatch):
+    kept = {".zyre-upload-1-open.part": b"another inbox", ".zyre-0123456789abcdef.part": b"zyre receive"}
+    kept[new_draft(tmp_path).name] = b"this run"
+    fill(tmp_path / "inbox", kept | {"Mia/.zyre-upload-1-closed.part": b"half"})
+    monkeypatch.setattr(contents, "_IDLE_SECONDS", 0)
+    with (tmp_path / "inbox" / ".zyre-upload-1-open.part").open("ab"):
+        start(tmp_path / "disk").work()
+    assert files(tmp_path / "inbox") == kept
 
 
 def test_other_content_is_neither_replaced_nor_deleted(start, target):

@@ -149,3 +149,17 @@ def test_a_new_link_ends_all_passwords_and_a_phone_keeps_its_files(web, guest, t
         phone.http.put(f"{phone.base}dav/a.jpg", auth=valid[0], content=b"photo")
         ended += valid
         host.stop()
+
+
+@pytest.mark.slow
+def test_an_upload_to_a_killed_inbox_leaves_no_file_after_the_restart(web, tmp_path):
+    host = web("inbox", tmp_path)
+    account = base64.b64encode(f"zyre:{host.record('webdav')['password']}".encode()).decode()
+    with socket.create_connection(("127.0.0.1", host.http)) as phone:
+        head = f"PUT /dav/a.jpg HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Basic {account}\r\nContent-Length: 99"
+        phone.sendall(f"{head}\r\n\r\nhalf".encode())
+        until(lambda: os.listdir(tmp_path))
+        host.process.kill()
+        host.end()
+    web("inbox", tmp_path)
+    until(lambda: not os.listdir(tmp_path))

@@ -40,6 +40,8 @@ from zyre.support.folders.left_out import LeftOut
 from zyre.support.folders.other_names import refuse_short_names
 from zyre.support.folders.walk import Walk
 from zyre.support.system.dates import set_file_time
+from zyre.web.pages.inbox.contents import is_ignored
+from zyre.web.pages.inbox.drafts import new_draft
 from zyre.web.pages.inbox.storage import Storage, refuse_if_in_use
 
 __all__ = ["ANSWER_HEADERS", "STAND_INS", "Provider", "is_forbidden", "request"]
@@ -197,14 +199,14 @@ class _File(_Entry, FileResource):  # type: ignore[misc]
     def __init__(self, path: str, environ: dict[str, Any], place: Path) -> None:
         super().__init__(path, environ, str(place if place.exists() else place.parent))
         self._file_path, self.name = str(place), place.name
-        self._draft = place.with_name(f"{_OWN}-{os.urandom(8).hex()}.part")
+        self._draft = new_draft(place)
 
     @_specific_status()
     def copy_move_single(self, dest_path: str, *, is_move: bool) -> None:
         """Copy one file. We don't use wsgidav's own copy, which would overwrite the destination, fill the holes of a
         sparse file, and leave the copy readable by other users until it is complete."""
         target = self.provider.place_of(dest_path, self.environ)
-        draft = target.with_name(self._draft.name)
+        draft = new_draft(target)
         try:
             copy_file(self.place, draft)
             self.provider.storage.put(draft, target)
@@ -249,6 +251,8 @@ class _File(_Entry, FileResource):  # type: ignore[misc]
                 headers.append(("X-OC-Mtime", "accepted"))
         if "HTTP_X_ZYRE_ADD" in self.environ:
             # Our own page sends this header, to add a file without replacing one of the same name.
+            if is_ignored(self.place.relative_to(storage.contents.folder).as_posix()):
+                raise DAVError(HTTP_FORBIDDEN, "A file with this name would be neither listed nor copied.")
             headers.append(("X-Zyre-Add", "new" if storage.add(self._draft, self.place) else "known"))
         else:
             storage.put(self._draft, self.place)

@@ -85,7 +85,8 @@ class Storage:
                 earlier += [self.contents.folder / name for name, state in files.items() if state[0] == size]
             if any(path.parent == place.parent and _is_same(path, source) for path in earlier):
                 return False
-            self.put(source, free_name(place))
+            self.contents.take_as_final(place := free_name(place))
+            self.put(source, place)
             return True
 
     def remove(self, place: Path) -> None:
