@@ -1,5 +1,6 @@
 """The copies of an inbox, in a folder and with the real rclone."""
 
+import errno
 import os
 import shutil
 import subprocess
@@ -15,9 +16,9 @@ from tests.support.patience import PATIENCE
 from tests.systems.left_out import ON_WINDOWS, not_under_wine
 from zyre.errors import InvalidConfig
 from zyre.web.pages.inbox import contents
-from zyre.web.pages.inbox.backup import remote
+from zyre.web.pages.inbox.backup import folder, remote
 from zyre.web.pages.inbox.backup.ledger import Copy, Ledger
-from zyre.web.pages.inbox.backup.target import Interrupted, Upload
+from zyre.web.pages.inbox.backup.target import Interrupted, Upload, digest_of
 from zyre.web.pages.inbox.drafts import new_draft
 
 HOUR = 3600
@@ -124,6 +125,53 @@ def test_a_file_is_safe_only_as_long_as_its_copy_is_there(start, target, tmp_pat
     inbox.copier.step()
     assert inbox.safe == {"stays"}
     assert (len(inbox.work()), sorted(files(there).values())) == (3, [b"1", b"2", b"3", b"edited"])
+
+
+def test_a_damaged_copy_is_repaired_under_its_name_and_the_changed_file_is_kept(start, target, tmp_path, caplog):
+    to, there = target
+    damaged = {"cut": b"whole", "empty": b"", "flipped": b"whole phOto", "longer": b"whole photo!", "other": b"theirs"}
+    fill(tmp_path / "inbox" / "Mia", wanted := dict.fromkeys(damaged, b"whole photo"))
+    start(to).work()
+    for _ in range(2):
+        fill(there / "Mia", damaged)
+        os.utime(there / "Mia" / "flipped", (0, 1_720_000_000))  # a cloud states whole seconds
+        (inbox := start(to)).copier.step()
+        assert inbox.safe == set()
+        assert (len(start(to).work()), files(there / "Mia")) == (5, wanted)
+    assert set(files(there / ".zyre-replaced" / "Mia").values()) == set(damaged.values())
+    assert "The changed file is now .zyre-replaced/Mia/cut (" in caplog.text
+
+
+def test_a_copy_with_a_bad_sector_is_repaired(start, tmp_path, monkeypatch):
+    def read(path, proceed):
+        monkeypatch.setattr(folder, "digest_of", digest_of)
+        raise OSError(errno.EIO, "Input/output error")
+
+    fill(tmp_path, {"inbox/a": b"photo"})
+    (inbox := start(tmp_path / "disk")).work()
+    os.utime(tmp_path / "disk" / "a", (0, 0))
+    monkeypatch.setattr(folder, "digest_of", read)
+    assert (inbox.work(HOUR), len(files(tmp_path / "disk" / ".zyre-replaced"))) == ({"a"}, 1)
+
+
+def test_two_inboxes_that_have_had_the_same_name_settle(tmp_path):
+    fill(tmp_path, {"1/inbox/a": b"photo 1", "2/inbox/a": b"photo 2"})
+    first, second = inboxes = [Inbox(tmp_path / name / "inbox", disk := tmp_path / "disk") for name in "12"]
+    first.work()
+    (disk / "a").unlink()
+    second.work()
+    for inbox in inboxes * 2:
+        assert (inbox.work(HOUR), (disk / "a").read_bytes()) == ({"a"}, b"photo 1")
+    assert (disk / second.copier.other_name("a")).read_bytes() == b"photo 2"
+
+
+@needs_links
+def test_a_repair_moves_no_original(start, tmp_path):
+    fill(tmp_path, {"inbox/Mia/a": b"1"})
+    (inbox := start(tmp_path / "disk")).work()
+    shutil.rmtree(tmp_path / "disk" / "Mia")
+    (tmp_path / "disk" / "Mia").symlink_to(inbox.folder / "Mia")
+    assert (inbox.work(HOUR), files(inbox.folder)) == (set(), {"Mia/a": b"1"})
 
 
 def test_after_a_crash_only_our_own_half_copy_is_replaced(start, target):

@@ -58,6 +58,13 @@ def test_a_copy_is_safe_only_on_the_real_disk(tmp_path, mounts, rclone_settings,
     assert shown(Inbox(inbox.folder, to)) == (["safe"], False)
 
 
+def test_a_copy_under_another_name_is_not_called_safe(tmp_path, mounts):
+    mounts.add(str(tmp_path / "usb"))
+    fill(tmp_path, {"inbox/a": b"1", "inbox/b": b"2", "usb/a": b"theirs"})
+    (inbox := Inbox(tmp_path / "inbox", tmp_path / "usb")).work()
+    assert (shown(inbox), (tmp_path / "usb" / "a").read_bytes()) == ((["renamed", "safe"], False), b"theirs")
+
+
 def test_a_disk_that_leaves_before_its_first_copy_makes_nothing_safe(tmp_path, mounts):
     fill(tmp_path, {"inbox/a": b"1"})
     (inbox := Inbox(tmp_path / "inbox", disk := tmp_path / "usb")).work()

@@ -8,8 +8,9 @@ import { trying, write } from "./zyre-kit.js";
  * @property {string} version
  * @property {string} name
  * @property {keyof typeof ICONS} kind
- * @property {"safe" | "waiting" | "failed" | "here"} standing
+ * @property {"safe" | "renamed" | "waiting" | "failed" | "here"} standing
  * @property {string} cause why its copy has failed
+ * @property {string} copyName the name of its copy, if another file has taken its own
  *
  * @typedef {object} Overview
  * @property {string} summary in English
@@ -119,10 +120,10 @@ function makeTile(room, { path, version, name, kind }) {
  * @param {HTMLElement} tile
  * @param {Item} item
  */
-function updateTile(tile, { standing, cause }) {
+function updateTile(tile, { standing, cause, copyName }) {
   tile.className = standing;
   write(tile.querySelector("b"), t(`standing-${standing}`));
-  write(tile.querySelector("small"), explain(cause));
+  write(tile.querySelector("small"), standing === "renamed" ? copyName : explain(cause));
 }
 
 /**

@@ -32,8 +32,9 @@ __all__ = ["Overview"]
 _FILES_PER_RESPONSE: Final = 60
 _PHOTOS: Final = (*PICTURES, ".dng", ".cr2", ".cr3", ".nef", ".arw", ".orf", ".raf", ".rw2")
 #: The backup states of a file, in the order in which the page lists them. If the inbox has no backup target, every file
-#: is "here".
-_STANDINGS: Final = ("failed", "waiting", "safe", "here")
+#: is "here". A "renamed" file has a verified copy, but not under its own name.
+_STANDINGS: Final = ("failed", "waiting", "renamed", "safe", "here")
+_COPIED: Final = ("renamed", "safe")
 _CANNOT_STORE: Final = "The computer cannot store files."
 _NOT_SEPARATE: Final = "No separate disk was found for the copies. Keep your photos on the phone."
 
@@ -43,6 +44,7 @@ class _File(NamedTuple):
     state: State
     standing: str
     cause: str = ""
+    copy_name: str = ""
 
 
 class _View(NamedTuple):
@@ -185,7 +187,7 @@ class Overview:
             prefixes = ("",) if folders is None else tuple(f"{folder}/" for folder in folders)
             files = [self._judge(*file) for file in self._contents.files().items() if file[0].startswith(prefixes)]
             files.sort(key=lambda file: (_STANDINGS.index(file.standing), -file.state[2]))  # the last arrival first
-            safe = sum(file.standing == "safe" for file in files)
+            safe = sum(file.standing in _COPIED for file in files)
             amounts = _count(file.name for file in files)
             summary = self._summary(_words(amounts), len(files), safe) if files else ""
             known = self._views[folders] = version, _View(files, safe, summary, amounts)
@@ -195,7 +197,8 @@ class Overview:
         if self._copier is None:
             return _File(name, state, "here")
         if self._copier.ledger.is_safe(name, state):
-            return _File(name, state, "safe")
+            other = self._copier.other_name(name)
+            return _File(name, state, "renamed" if other else "safe", copy_name=readable(other))
         failure = self._copier.failures.get(name)
         return _File(name, state, "failed", failure.problem.cause) if failure else _File(name, state, "waiting")
 
@@ -214,6 +217,7 @@ class Overview:
             "version": str(file.state[2]),
             "name": _shown(file.name, guest),
             "kind": _kind_of(file.name),
-            "standing": "here" if file.standing == "safe" and not is_separate else file.standing,
+            "standing": "here" if file.standing in _COPIED and not is_separate else file.standing,
             "cause": file.cause,
+            "copyName": file.copy_name,
         }

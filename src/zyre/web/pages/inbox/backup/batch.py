@@ -4,31 +4,37 @@ the name at the target     step
 is free                    send the file
 has the same content       record it as checked
 has our own failed copy    send the file again
+had our checked copy       set the changed file aside, and send the file again
 has anything else          try the next name, such as "IMG_1 (3fa2c1d0).jpg"
 is reserved by another     try the next name
 
-Only our own failed copy is ever replaced, or removed by rclone. If the target cannot store a character of a name, the
-copy has a code such as ``%3F`` in its place.
+Only our own failed copy is ever replaced, or removed by rclone. A checked copy that has changed is kept, because we
+cannot tell damage from a user's edit or from another program's file.
+
+If the target cannot store a character of a name, the copy has a code such as ``%3F`` in its place.
 """
 
 from __future__ import annotations
 
+import logging
 import operator
 import os
 import posixpath
+import secrets
 from collections.abc import Mapping
 from typing import Final
 
 from zyre.support.disk.busy_files import is_busy
 from zyre.support.folders.changes import State, file_state
 from zyre.support.folders.left_out import reason_of
+from zyre.support.folders.names import OWN
 from zyre.support.folders.other_names import folded
 from zyre.support.folders.writers import OpenFiles
 from zyre.web.pages.inbox.backup.ledger import Copy, Ledger
 from zyre.web.pages.inbox.backup.target import UNREADABLE, Problem, Proceed, Stamp, Target, Upload, digest_of, part_of
 from zyre.web.pages.inbox.contents import Contents
 
-__all__ = ["Batch"]
+__all__ = ["Batch", "has_other_name"]
 
 #: Maximum number of names that we try for one file. Without a limit, a server that damages every copy would fill up
 #: with our attempts.
@@ -38,6 +44,10 @@ _MAX_NAME_BYTES: Final = 255
 #: Number of bytes that we compare to tell our own damaged copy from another file of the same size. They span many disk
 #: sectors, so one bad sector does not decide.
 _SAMPLE_BYTES: Final = 1 << 16
+#: The folder at the target that keeps the copies that have changed.
+_ASIDE: Final = f"{OWN}replaced"
+
+_log = logging.getLogger("zyre")
 
 
 def _variant(name: str, digest: str, attempt: int) -> str:
@@ -49,6 +59,17 @@ def _variant(name: str, digest: str, attempt: int) -> str:
     while stem and len(os.fsencode(stem + mark + suffix)) > _MAX_NAME_BYTES:
         stem = stem[:-1]
     return posixpath.join(folder, stem + mark + suffix)
+
+
+def _aside(name: str, digest: str) -> str:
+    """Return the name under which a file with this content is set aside."""
+    return _variant(f"{_ASIDE}/{name}", digest, _MAX_NAME_ATTEMPTS)
+
+
+def has_other_name(name: str, copy: Copy) -> bool:
+    """Whether the copy of the file ``name`` has a part of its digest in its name, because its own name was taken."""
+    mark = f" ({copy.digest[:8]}"
+    return copy.name.count(mark) > name.count(mark)
 
 
 class Batch:
@@ -126,6 +147,9 @@ class Batch:
             stamp, digest = stamps.get(copy.name), digests.get(copy.name)
             if digest == copy.digest:
                 checked[name] = copy._replace(stamp=stamp, is_checked=True)
+            elif stamp is not None and self._is_to_repair(name, copy):
+                self._set_aside(copy.name, digest)
+                self._enqueue(name, copy)
             elif stamp is None or self._is_own_failure(name, copy, stamp, digest):
                 self._enqueue(name, copy._replace(stamp=stamp))
             else:
@@ -133,11 +157,33 @@ class Batch:
         self._ledger.update(checked)
         return unplaced
 
+    def _is_to_repair(self, name: str, copy: Copy) -> bool:
+        """Whether this name at the target has held a checked copy of the same content, which we should put back."""
+        known = self._ledger.copies.get(name)
+        if known is None or (known.name, known.digest) != (copy.name, copy.digest):
+            return False
+        # If another inbox has set our copy aside, both have had this name. We give way, or the two would take the name
+        # from each other for ever.
+        return (known.is_checked or known.has_changed) and not self._target.stamps([_aside(copy.name, copy.digest)])
+
+    def _set_aside(self, name: str, digest: str | None) -> None:
+        """Free a name at the target. ``digest`` describes the file that has it, if we have read that file."""
+        aside = _aside(name, digest or secrets.token_hex(32))
+        self._target.move(name, aside)
+        _log.warning(
+            "the copy %s in %s has changed, so it is sent again. The changed file is now %s",
+            name,
+            self._target.label,
+            aside,
+        )
+
     def _is_own_failure(self, name: str, copy: Copy, stamp: Stamp, digest: str | None) -> bool:
         """Whether the file at the target is our own failed copy, which we may overwrite. The ledger must show that we
         began the copy, and the file must be a damaged or truncated version of the original."""
         begun = self._ledger.copies.get(name)
-        if begun is None or begun.is_checked or (begun.name, begun.digest) != (copy.name, copy.digest):
+        if begun is None or (begun.name, begun.digest) != (copy.name, copy.digest):
+            return False
+        if begun.is_checked or begun.has_changed:
             return False
         if digest == UNREADABLE:
             # An encrypted file that we cannot read may be intact, and just have another password. So we overwrite it

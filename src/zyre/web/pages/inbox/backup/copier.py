@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import logging
 import math
+import posixpath
 import threading
 import time
 from collections.abc import Callable, Mapping
@@ -24,7 +25,7 @@ from zyre.support.folders.changes import State
 from zyre.support.folders.left_out import LeftOut, reason_of
 from zyre.support.folders.settling import Settling
 from zyre.support.plain_text import counted
-from zyre.web.pages.inbox.backup.batch import Batch
+from zyre.web.pages.inbox.backup.batch import Batch, has_other_name
 from zyre.web.pages.inbox.backup.cable import Cable
 from zyre.web.pages.inbox.backup.destination import open_target
 from zyre.web.pages.inbox.backup.target import Interrupted, Problem, Throttled
@@ -113,6 +114,11 @@ class Copier:
         """Whether the copies are in a cloud, or on other disks than the inbox. Only then may the page call them
         "safe"."""
         return all(disk.is_separate for disk in self.target.disks)
+
+    def other_name(self, name: str) -> str:
+        """Return the name of a file's copy if another file has taken its own name at the target, or an empty text."""
+        copy = self.ledger.copies.get(name)
+        return posixpath.basename(copy.name) if copy is not None and has_other_name(name, copy) else ""
 
     def start(self) -> None:
         """Start the thread, unless it runs."""
@@ -218,8 +224,7 @@ class Copier:
             self.version += 1
 
     def _survey(self) -> None:
-        """Drop the ledger's record of each copy that has vanished or changed at the target, so that it is checked or
-        sent again."""
+        """Mark each copy that has vanished or changed at the target, so that it is checked or sent again."""
         began, copies = self._clock(), self.ledger.copies
         doubted = {name: copy for name, copy in copies.items() if copy.is_checked and name in self._contents}
         try:
@@ -236,7 +241,9 @@ class Copier:
         self._surveyed, self._survey_seconds, self._is_watched = self._clock(), self._clock() - began, False
         if doubted:
             try:
-                self.ledger.update(dict.fromkeys(doubted))
+                self.ledger.update(
+                    {name: copy._replace(is_checked=False, has_changed=True) for name, copy in doubted.items()}
+                )
             finally:
                 self.version += 1
             # If the whole folder is missing, this raises, so that the user gets that one error instead of the warning

@@ -13,8 +13,9 @@ from pathlib import Path
 from typing import Final
 
 from zyre.files.names import forbids_characters
+from zyre.support.disk.file_attributes import move_file
 from zyre.support.disk.holes import SparseFile
-from zyre.support.disk.modes import file_mode, mode_of, prepare_copy
+from zyre.support.disk.modes import file_mode, folder_modes, make_folders, mode_of, prepare_copy
 from zyre.support.disk.syncing import publish, sync, sync_folder
 from zyre.support.folders.changes import state_of
 from zyre.support.folders.left_out import reason_of
@@ -22,6 +23,7 @@ from zyre.support.folders.names import OWN
 from zyre.support.system.identifiers import lasting_host_id
 from zyre.web.pages.inbox.backup.disk import Disk
 from zyre.web.pages.inbox.backup.target import (
+    UNREADABLE,
     Problem,
     Proceed,
     Stamp,
@@ -92,8 +94,15 @@ class FolderTarget:
     def digests(self, names: Collection[str]) -> dict[str, str]:
         """Read the copies back, and return the SHA-256 of each. A link gets "", because it may point to the
         original."""
-        paths = {name: self._folder / name for name in names}
-        return {name: digest_of(path, self._proceed) if self._is_copy(path) else "" for name, path in paths.items()}
+        return {name: self._digest(self._folder / name) for name in names}
+
+    def _digest(self, path: Path) -> str:
+        try:
+            return digest_of(path, self._proceed) if self._is_copy(path) else ""
+        except OSError as error:
+            if error.errno != errno.EIO:
+                raise
+            return UNREADABLE  # a bad sector, or a wrong checksum of the file system
 
     def _is_copy(self, path: Path) -> bool:
         return path.is_file() and not path.is_symlink() and not path.resolve().is_relative_to(self._inbox)
@@ -108,6 +117,19 @@ class FolderTarget:
 
     def release(self) -> None:
         """Do nothing."""
+
+    def move(self, name: str, new_name: str) -> None:
+        """Rename a file. New folders get no more permissions than the folders that it leaves."""
+        self._disk.check()
+        old, new = self._place(name), self._place(new_name)
+        make_folders(new.parent, folder_modes(self._folder, name.split("/")[:-1]))
+        move_file(old, new)
+
+    def _place(self, name: str) -> Path:
+        place = self._folder / name
+        if place.parent.resolve().is_relative_to(self._inbox):
+            raise OSError(errno.ELOOP, "a link leads back into the inbox")
+        return place
 
     def send(self, uploads: Sequence[Upload]) -> dict[str, Problem]:
         """Write the copies, and return the problem of each that failed. A copy gets its final name only when it is
@@ -127,9 +149,7 @@ class FolderTarget:
         return problems
 
     def _write(self, upload: Upload) -> None:
-        place = self._folder / upload.name
-        if place.parent.resolve().is_relative_to(self._inbox):
-            raise OSError(errno.ELOOP, "a link leads back into the inbox")
+        place = self._place(upload.name)
         folders = upload.source.parents[: upload.name.count("/")]
         modes = [mode_of(path) for path in (*reversed(folders), upload.source)]
         mode = prepare_copy(place, upload.name, modes) & file_mode(mode_of(place))

@@ -31,6 +31,8 @@ class Copy(NamedTuple):
     stamp: Stamp | None = None
     """The size and time of the copy at the target. None until a new copy is completely written."""
     is_checked: bool = False
+    has_changed: bool = False
+    """Whether the copy was checked once, but has changed or vanished since."""
 
 
 class Ledger:
@@ -47,8 +49,8 @@ class Ledger:
         for number in sorted(int(path.stem) for path in files_in(folder, ".copies") if path.stem.isdecimal()):
             records = read_records(self._path(number), _TITLE, loss=loss, remedy=remedy) or {}
             self._sheets[number] = list(records)
-            for name, (state, digest, there, stamp, is_checked) in records.items():
-                self.copies[name] = Copy(tuple(state), digest, there, stamp and tuple(stamp), is_checked)
+            for name, (state, digest, there, stamp, *flags) in records.items():
+                self.copies[name] = Copy(tuple(state), digest, there, stamp and tuple(stamp), *flags)
                 self._sheet_of[name] = number
 
     def is_safe(self, name: str, state: State) -> bool:

@@ -113,6 +113,13 @@ class RemoteTarget:
         """Delete the claim."""
         self._claims.release()
 
+    def move(self, name: str, new_name: str) -> None:
+        """Rename a file at the server. If the server cannot do that, rclone copies the file before it deletes it."""
+        root = self._remote + "/" * (not self._remote.endswith((":", "/")))
+        outcome = self._rclone.run("moveto", root + name, root + new_name, "--ignore-times")
+        if outcome.code:
+            raise self._rclone.problem(outcome.last_words)
+
     def send(self, uploads: Sequence[Upload]) -> dict[str, Problem]:
         """Write copies."""
         new = self._copy([upload for upload in uploads if not upload.is_repair], "--ignore-existing")

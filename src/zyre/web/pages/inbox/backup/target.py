@@ -33,7 +33,7 @@ __all__ = [
 #: Files are read in blocks of this many bytes. After each block, we check whether the work must stop.
 _BLOCK_BYTES: Final = 1 << 20
 
-#: The digest of an encrypted copy that was cut off, so that no program can read it.
+#: The digest of a copy that no program can read, such as an encrypted one that was cut off.
 UNREADABLE: Final = ""
 #: The size of a copy (-1 if the server reports none) and its modification time. If a copy's stamp changes, we verify
 #: the copy again.
@@ -106,6 +106,9 @@ class Target(Protocol):
 
     def release(self) -> None:
         """End the reservation, if there is one."""
+
+    def move(self, name: str, new_name: str) -> None:
+        """Give a file another name. A file that has this name already may be replaced."""
 
     def send(self, uploads: Sequence[Upload]) -> dict[str, Problem]:
         """Write copies. Returns the problem of each name that was not written."""
