@@ -5,6 +5,7 @@ import plistlib
 import struct
 import subprocess
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from unittest.mock import Mock
 
 import pytest
@@ -65,6 +66,17 @@ def test_a_copy_under_another_name_is_not_called_safe(tmp_path, mounts):
     assert (shown(inbox), (tmp_path / "usb" / "a").read_bytes()) == ((["renamed", "safe"], False), b"theirs")
 
 
+@pytest.mark.only_on_linux("has no /dev/shm")
+def test_a_copy_in_memory_is_never_safe(tmp_path, stack, monkeypatch):
+    to = Path(stack.enter_context(TemporaryDirectory(dir="/dev/shm")))
+    fill(tmp_path, {"inbox/a": b"1"})
+    (to / "no-disk").touch()
+    (inbox := Inbox(tmp_path / "inbox", to)).work()
+    assert shown(inbox) == (["here"], True)
+    monkeypatch.setattr(os.path, "ismount", {"/"}.__contains__)  # after a restart, it may look like an unplugged disk
+    assert shown(Inbox(inbox.folder, to)) == (["here"], True)
+
+
 def test_a_disk_that_leaves_before_its_first_copy_makes_nothing_safe(tmp_path, mounts):
     fill(tmp_path, {"inbox/a": b"1"})
     (inbox := Inbox(tmp_path / "inbox", disk := tmp_path / "usb")).work()
@@ -93,6 +105,8 @@ def test_the_disk_of_the_system_counts_only_on_request_and_without_the_inbox(tmp
         ("/dev/dm-99", "ext4", {"dm-99", "sdx"}),
         ("tank/photos", "zfs", {"pool tank"}),
         ("nas:/photos", "nfs", set()),
+        ("none", "ramfs", {"memory"}),
+        ("/dev/zram0", "ext4", {"memory"}),
     ],
 )
 def test_partitions_and_volumes_lead_to_their_disk(tmp_path, mounts, monkeypatch, source, kind, names):

@@ -17,8 +17,11 @@ from xml.parsers.expat import ExpatError
 
 from zyre.support.disk.drives import DriveFolder
 
-__all__ = ["devices_of"]
+__all__ = ["MEMORY", "devices_of"]
 
+#: The device of a file system that a restart empties.
+MEMORY: Final = "memory"
+_KINDS_IN_MEMORY: Final = ("tmpfs", "ramfs", "devtmpfs", "rootfs")
 #: Where Linux describes its disks. ``_MOUNTS`` lists the mounts in the format of fstab(5). In ``_BLOCKS``, a partition
 #: is a subfolder of its disk, and a device that belongs to an LVM, LUKS or RAID volume lists that volume in its
 #: subfolder "holders".
@@ -55,6 +58,8 @@ def _disks_on_linux(mount: Path) -> set[str]:
     mounts = {Path(place.replace("\\040", " ")): (source, kind) for source, place, kind, *_ in rows}
     # A btrfs subvolume looks like a mount point but may be missing from the mount table, so also try its parents.
     source, kind = next((mounts[place] for place in (mount, *mount.parents) if place in mounts), ("", ""))
+    if kind in _KINDS_IN_MEMORY or re.fullmatch(r"/dev/z?ram\d+(p\d+)?", source):
+        return {MEMORY}
     if kind == "zfs":
         return {f"pool {source.partition('/')[0]}"}
     return _disks_below(Path(source).resolve().name) if source.startswith("/dev/") and source != "/dev/fuse" else set()

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
-from zyre.support.disk.devices import devices_of
+from zyre.support.disk.devices import MEMORY, devices_of
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.folders.names import readable
 from zyre.support.folders.walk import Walk
@@ -34,8 +34,8 @@ _NO_DISK: Final = "no-disk"
 
 def _system_folders() -> list[Path]:
     home = Path(os.path.expanduser("~"))
-    in_memory = map(Path, filter(os.path.isdir, ("/run", "/tmp")))  # often a tmpfs, which a restart empties
-    return [home, Path(home.anchor or os.sep), *in_memory]
+    temporary = map(Path, filter(os.path.isdir, ("/run", "/tmp")))
+    return [home, Path(home.anchor or os.sep), *temporary]
 
 
 class Disk:
@@ -49,10 +49,14 @@ class Disk:
         known = read_or_give_up(
             self._memory, _TITLE, loss="the disk for the copies is forgotten", remedy="Make sure that it is connected"
         )
-        self.mount: str = json.loads(known) if known else ""
-        self.is_separate = bool(self.mount) and (not os.path.ismount(self.mount) or self._is_apart())
-        """Whether the existing copies are known to be on a separate disk. If the disk is unplugged now, it must be a
-        separate one."""
+        self._last = json.loads(known or '""')
+        # Version 1.1 has stored only the mount point.
+        last = self._last if isinstance(self._last, dict) else {"mount": self._last, "isSeparate": bool(self._last)}
+        self.mount: str = last["mount"]
+        is_mounted = bool(self.mount) and os.path.ismount(self.mount)
+        self.is_separate: bool = self._is_apart(self.mount) if is_mounted else last["isSeparate"]
+        """Whether the existing copies are known to be on a separate disk. If the disk is unplugged now, the result of
+        its last check holds."""
 
     def prepare(self, forget_copies: Callable[[], None]) -> None:
         """Check the disk, and create the folder at its first use. Later, a missing folder raises Problem, because it
@@ -69,10 +73,10 @@ class Disk:
             drive.make()
         if not self._folder.is_dir():
             raise Problem("The folder for the copies is missing.", f"Connect its disk, or make {self._folder} again.")
-        if drive.mount != self.mount:
-            write_checked(self._memory, _TITLE, json.dumps(drive.mount))
-            self.mount = drive.mount
-        self.is_separate = self._is_apart()
+        last = {"mount": drive.mount, "isSeparate": self._is_apart(drive.mount)}
+        if last != self._last:
+            write_checked(self._memory, _TITLE, json.dumps(last))
+        self._last, self.mount, self.is_separate = last, drive.mount, bool(last["isSeparate"])
 
     def has_appeared(self) -> bool:
         """Whether a disk has been mounted over the folder since its last use, and now hides the existing copies."""
@@ -91,13 +95,13 @@ class Disk:
         """Whether we have never seen the disk, but its empty mount point already contains something."""
         return not self.mount and bool(self._entries()) and self._is_awaited(DriveFolder(self._folder))
 
-    def _is_apart(self) -> bool:
-        """Whether the folder is on another device than both the inbox and the system. The system's disk is excluded
-        because an empty mount point usually lies on it, even if the inbox does not."""
+    def _is_apart(self, mount: str) -> bool:
+        """Whether ``mount`` survives a restart, and is on another device than both the inbox and the system. The
+        system's disk is excluded because an empty mount point usually lies on it, even if the inbox does not."""
         system = [] if os.path.exists(self._folder / _NO_DISK) else _system_folders()
         with suppress(OSError):
-            devices = devices_of(Path(self.mount))
-            return all(devices.isdisjoint(devices_of(other)) for other in (self._inbox, *system))
+            devices = devices_of(Path(mount))
+            return devices.isdisjoint({MEMORY}.union(*map(devices_of, (self._inbox, *system))))
         return False
 
     def _entries(self) -> dict[str, os.stat_result]:
