@@ -8,7 +8,9 @@ from socket import SOCK_DGRAM, SOCK_STREAM
 
 import pytest
 
+from tests.pages.door.held_command import HeldCommand
 from tests.pages.door.hotel import SERVER, SERVER6, Device, echoes, inside
+from tests.pages.host import at, opens
 from tests.pages.test_vote import table
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE, patience
@@ -126,6 +128,37 @@ def test_a_killed_door_stays_closed_and_a_restart_keeps_its_guests(hotel):
     door.process.terminate()
     assert "the door restores it" in door.end()[1]
     assert hotel.nft("list ruleset") == before
+
+
+def test_removals_places_and_an_interrupted_command_outlive_a_killed_door(hotel, tmp_path):
+    command = HeldCommand(tmp_path)
+    options = ("--places", 2, "--run", command.text)
+    door = hotel.door(*options)
+    ben, tom, mia, zoe = phones = [hotel.phone() for _ in range(4)]
+    ben.tap("Ben")
+    removed, running = tom.tap("Tom")["id"], tom.connect()
+    hotel.desk.call(door.host_url, "remove", id=removed)
+    assert not echoes(running)
+    command.kill_during(door, mia.tap)
+    assert [phone.passes() for phone in phones] == [True, False, False, False]
+
+    door = hotel.door(*options)
+    guests = hotel.desk.call(door.host_url, "about")["guests"]
+    assert [one["status"] for one in guests] == ["online", "removed", "interrupted"]
+    assert "host has ended" in tom.post(door.url, "enter", name="Tom").text
+    assert "was interrupted" in mia.post(door.url, "enter", name="Mia").text
+    assert [phone.passes() for phone in phones] == [True, False, False, False]
+    hotel.desk.call(door.host_url, "restore", id=guests[2]["id"])
+    assert "All places" in zoe.post(door.url, "enter", name="Zoe").text
+    hotel.desk.call(door.host_url, "restore", id=removed)
+    assert ([phone.passes() for phone in phones], command.runs) == ([True, True, True, False], ["Ben", "Tom", "Mia"])
+
+    door.process.kill()
+    door.end()
+    renewed = hotel.door(*options, "--new-link")
+    assert not any(phone.passes() for phone in phones)
+    with inside(hotel.router):
+        assert not any(opens(at(renewed, url)) for url in (door.url, door.host_url))
 
 
 @pytest.mark.full

@@ -1,11 +1,11 @@
 // Connects the forms of the door to its program, and keeps the page up to date.
-import { showDevices, showGuests } from "./lists.js";
+import { settleButtons, showDevices, showGuests } from "./lists.js";
 import { caveats, enter, explain, find, make, remembered, t } from "./page.js";
 import { offerText, outcomeOf } from "./words.js";
 import { realHash, showCodes, sleep, trying, write } from "./zyre-kit.js";
 import { reported } from "./zyre-safari.js";
 
-/** Seconds between two questions for the remaining time and for obstacles. */
+/** Seconds between two questions for a removal, the remaining time and obstacles. */
 const REFRESH = 3;
 
 const room = await enter({ asks: false });
@@ -35,6 +35,7 @@ function draw() {
   }
   if (isHost) showGuests(door, act);
   if (door.kind === "internet") drawInternet(door);
+  settleButtons();
 }
 
 /** @param {import("./words.js").InternetDoor} internet */
@@ -80,7 +81,7 @@ async function refresh() {
 async function keepFresh() {
   for (;;) {
     await sleep(REFRESH);
-    if (!document.hidden) await refresh();
+    if (!document.hidden && (door.kind === "internet" || door.own || isHost)) await refresh();
   }
 }
 
@@ -141,12 +142,12 @@ if (door.kind === "list") relabel("#welcome button", "list-me");
 if (door.kind === "internet") {
   relabel("title", "internet");
   relabel("h1", "internet");
-  keepFresh();
 }
 onSubmit("#welcome", sendName, showAdmission);
 onSubmit("#with-code", () => room.call("use_code", { code: find("#code").value }), showAdmission);
 onSubmit("#by-address", sendAddress);
 draw();
+keepFresh();
 addEventListener("zyre-language", draw);
 room.on("welcome", refresh);
 if (isHost) (await reported(room.state())).subscribe(refresh);

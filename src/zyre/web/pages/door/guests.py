@@ -11,13 +11,13 @@ import logging
 import secrets
 from dataclasses import asdict, dataclass
 from datetime import datetime
-from functools import partial
 from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
 from zyre.node.computer import Moment, downtime, this_moment
 from zyre.support.disk.checked_text import read_records, write_records
 from zyre.support.plain_text import counted
+from zyre.web.pages.door.refusals import REFUSALS
 from zyre.web.site.page import Caller, Refusal
 
 __all__ = ["Guest", "GuestList", "Terms"]
@@ -37,11 +37,6 @@ _FORGET_AFTER: Final = 12 * 3600.0
 #: Maximum length of the guest list. It bounds the stored file and the firewall table, and is far above the number of
 #: devices that one access point serves.
 _MAX_GUESTS: Final = 2000
-_REFUSALS: Final = {
-    "online": partial(Refusal, "This device was let in already.", code="access-online"),
-    "ended": partial(Refusal, "Your time is over. Ask the host for more.", code="access-ended"),
-    "removed": partial(Refusal, "The host has ended the access of this device.", code="access-removed"),
-}
 
 _log = logging.getLogger("zyre")
 
@@ -71,10 +66,14 @@ class Guest:
     """Maps each device's MAC address to the IP address that it had at admission. The first device is the one that
     tapped."""
     is_removed: bool = False
+    is_interrupted: bool = False
+    """Whether the host's command has started for this guest, but has not led to its admission yet."""
 
-    def status(self, now: float) -> Literal["online", "ended", "removed"]:
+    def status(self, now: float) -> Literal["online", "ended", "removed", "interrupted"]:
         """Return the state of the guest's access. Its devices pass the firewall only while that is "online"."""
-        return "removed" if self.is_removed else "online" if now < self.end else "ended"
+        if self.is_removed:
+            return "removed"
+        return "interrupted" if self.is_interrupted else "online" if now < self.end else "ended"
 
 
 class GuestList:
@@ -119,7 +118,7 @@ class GuestList:
     def check_newcomer(self, device: str, browser: str, now: float) -> None:
         """Refuse a device that cannot become a new guest."""
         if known := self.owner(device, browser):
-            raise _REFUSALS[known.status(now)]()
+            raise REFUSALS[known.status(now)]()
         if len(self.by_id) >= _MAX_GUESTS or len(self.online(now)) >= (self._places or _MAX_GUESTS):
             raise Refusal(
                 "All places are taken. Use the code of your first device, or ask the host.", code="internet-full"
@@ -139,6 +138,12 @@ class GuestList:
             devices={device: caller.address},
         )
         self.by_id[guest.id] = guest
+        return guest
+
+    def reserve(self, caller: Caller, device: str, now: float) -> Guest:
+        """Add a new guest without access, before its command runs. ``restore`` begins its access."""
+        guest = self.add(caller, device, "", now)
+        guest.is_interrupted, guest.end = True, now
         return guest
 
     def _new_code(self) -> str:
@@ -167,7 +172,7 @@ class GuestList:
         """Add a device to a guest. The device takes no place of its own, and its access ends with the guest's."""
         former = self.owner(device, browser)
         if former and former.status(now) != "ended":
-            raise _REFUSALS[former.status(now)]()
+            raise REFUSALS[former.status(now)]()
         if len(guest.devices) >= (most := self.terms.devices):
             raise Refusal(f"A guest can have only {counted(most, 'device')}.", code="many-devices", count=most)
         if former:
@@ -185,8 +190,8 @@ class GuestList:
         guest.code = self._new_code()
 
     def restore(self, guest: Guest, now: float) -> None:
-        """Undo the removal of a guest. If its access has expired, it gets the full time again."""
-        guest.is_removed = False
+        """Undo the removal of a guest. If its access has expired or never begun, it gets the full time."""
+        guest.is_removed = guest.is_interrupted = False
         if guest.end <= now:
             guest.end = now + self.terms.seconds
 

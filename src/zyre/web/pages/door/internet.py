@@ -21,6 +21,7 @@ from zyre.web.pages.door.fence import private_networks
 from zyre.web.pages.door.gate import Gate
 from zyre.web.pages.door.guests import Guest, GuestList
 from zyre.web.pages.door.network import hardware_address, neighbours, routes_from
+from zyre.web.pages.door.refusals import chosen_by_host
 from zyre.web.site.firewalls.advice import firewall_obstacle
 from zyre.web.site.page import Caller, Obstacle, Page, Refusal
 
@@ -84,6 +85,8 @@ class _InternetDoor:
         self._entering = threading.Lock()
         """Lets only one guest's command run at a time. It is separate from ``_lock``, so that a slow command does not
         delay the removal of a guest."""
+        self._running = ""
+        """The id of the guest for which the command runs. Pages don't see that guest yet."""
         self._in_settings: Obstacle | None = None
         self._in_table: Obstacle | None = None
         self._reachable = private_networks(routes_from(gate.interface, 4))
@@ -101,8 +104,8 @@ class _InternetDoor:
             own = self._guests.owner(device, caller.uuid)
             return {
                 "kind": "internet",
-                "own": own and _entry(own),
-                "guests": [_entry(guest) for guest in self._guests.by_id.values() if caller.is_host],
+                "own": _entry(own) if own and own.id != self._running else None,
+                "guests": [_entry(guest) for guest in self._shown().values() if caller.is_host],
                 "device": device,
                 "terms": self._guests.terms._asdict(),
                 "shortUrl": self._gate.portal.url,
@@ -119,13 +122,38 @@ class _InternetDoor:
             if obstacle := self._in_settings:
                 # Refuse, or the guest would use up its time without having Internet.
                 raise Refusal(f"{obstacle.sentence} Ask the host.", code="no-internet", cause=obstacle.sentence)
-            said = run_command(self._command, caller) if self._command else ""
-            with self._change() as now:
-                guest = self._guests.add(caller, device, said, now)
+            if self._command:
+                guest = self._enter_with_command(caller, device)
+            else:
+                with self._change() as now:
+                    guest = self._guests.add(caller, device, "", now)
+            with self._lock:
                 entry = _entry(guest)
             self.arrivals.append([guest.time, guest.name, caller.address])
         self._page.report("entered", "", uuid=caller.uuid, name=guest.name, address=caller.address, mac=device)
         return entry
+
+    def _enter_with_command(self, caller: Caller, device: str) -> Guest:
+        """Run the command, and admit the guest. If the firewall then fails, the guest stays on the list as interrupted,
+        so that the command does not run twice."""
+        with self._lock:
+            self._running = id = self._guests.reserve(caller, device, clock.now()).id
+            self._guests.save()
+        try:
+            said = run_command(self._command, caller)
+        except Exception:
+            with self._lock:
+                del self._guests.by_id[id]
+                self._guests.save()
+            raise
+        with self._change() as now:
+            self._running, guest = "", self._guests.by_id[id]
+            guest.said = said
+            self._guests.restore(guest, now)
+        return guest
+
+    def _shown(self) -> dict[str, Guest]:
+        return {id: guest for id, guest in self._guests.by_id.items() if id != self._running}
 
     def use_code(self, caller: Caller, code: str) -> None:
         """Admit the calling device as an additional device of the guest that has this code."""
@@ -171,23 +199,16 @@ class _InternetDoor:
     def remove(self, caller: Caller, id: str) -> None:
         """End the access of a guest with all its devices, until ``restore``."""
         with self._change():
-            guest = self._chosen_by_host(caller, id)
+            guest = chosen_by_host(caller, id, self._shown())
             guest.is_removed = True
         self._page.report("removed", "", uuid=guest.browser, name=guest.name)
 
     def restore(self, caller: Caller, id: str) -> None:
-        """Readmit a guest that was removed or has run out of time, even if all places are taken."""
+        """Readmit a guest that was removed, was interrupted or has run out of time, even if all places are taken."""
         with self._change() as now:
-            guest = self._chosen_by_host(caller, id)
+            guest = chosen_by_host(caller, id, self._shown())
             self._guests.restore(guest, now)
         self._page.report("restored", "", uuid=guest.browser, name=guest.name)
-
-    def _chosen_by_host(self, caller: Caller, id: str) -> Guest:
-        if not caller.is_host:
-            raise Refusal("Only the host can do this.", code="only-host")
-        if id not in self._guests.by_id:
-            raise Refusal("This guest is not on the list any more.", code="guest-gone")
-        return self._guests.by_id[id]
 
     # -- upkeep --------------------------------------------------------------------------------------------------
 

@@ -1,7 +1,7 @@
 // The host's list of guests, and a guest's list of devices.
-import { each, find, format, make, t } from "./page.js";
-import { accessText } from "./words.js";
-import { write } from "./zyre-kit.js";
+import { each, find, make, t } from "./page.js";
+import { accessText, visitText } from "./words.js";
+import { actsOn, write } from "./zyre-kit.js";
 
 /**
  * @typedef {(call: string, id: string) => unknown} Act
@@ -31,10 +31,16 @@ function showRows(list, rows, act) {
     parts.button.hidden = !action;
     if (!action) return;
     write(parts.button, t(action.label));
-    parts.button.onclick = ({ detail: clicks }) => {
-      if (clicks < 2) act(action.call, id); // the second half of a double click would undo the first
-    };
+    parts.button.dataset.subject = `${action.call} ${id}`;
+    parts.button.onclick = () => act(action.call, id);
   });
+}
+
+/** Lets each button of the lists ignore taps for a moment if it has changed or moved. Call this after drawing. */
+export function settleButtons() {
+  for (const button of find("#door").querySelectorAll("li button")) {
+    actsOn(button, `${button.dataset.subject} ${button.offsetTop}`);
+  }
 }
 
 /**
@@ -43,12 +49,17 @@ function showRows(list, rows, act) {
  */
 export function showGuests(door, act) {
   write(find("#host h2"), t("guests", { count: door.guests.length }));
+  // New guests come last, so that no button moves under the host's finger.
   if (door.kind !== "internet") {
-    const rows = door.guests.map(({ id, name, time }) => ({ id, name, detail: format.date(time) }));
-    showRows(find("#host ol"), rows.reverse(), act);
+    const rows = door.guests.map((guest) => ({
+      id: guest.id,
+      name: guest.name,
+      detail: visitText(guest),
+      action: guest.isRemoved || guest.isInterrupted ? RESTORE : REMOVE,
+    }));
+    showRows(find("#host ol"), rows, act);
     return;
   }
-  // New guests come last, so that no button moves under the host's finger.
   const rows = door.guests.map((guest) => ({
     id: guest.id,
     name: guest.name,

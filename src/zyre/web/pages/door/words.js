@@ -4,8 +4,10 @@ import { format, t } from "./page.js";
 /**
  * @typedef {{id: string, address: string}} Device
  * @typedef {{id: string, name: string, time: string, said: string}} Entry
- * @typedef {Entry & {status: "online" | "ended" | "removed", left: number, code: string, devices: Device[]}} Access
- * @typedef {{kind: "list" | "command", own: Entry | null, guests: Entry[]}} PlainDoor
+ * @typedef {"online" | "ended" | "removed" | "interrupted"} Status
+ * @typedef {Entry & {status: Status, left: number, code: string, devices: Device[]}} Access
+ * @typedef {Entry & {isRemoved?: boolean, isInterrupted?: boolean}} Visit
+ * @typedef {{kind: "list" | "command", own: Visit | null, guests: Visit[]}} PlainDoor
  * @typedef {PlainDoor | InternetDoor} Door
  * @typedef {{icon: string, title: string, detail: string, said?: string}} Outcome
  */
@@ -61,6 +63,17 @@ export function accessText(access) {
 }
 
 /**
+ * Describes a guest of a door without Internet for the host.
+ * @param {Visit} visit
+ */
+export function visitText({ time, isRemoved, isInterrupted }) {
+  if (isRemoved) return t("status-removed");
+  return isInterrupted ? t("status-interrupted") : format.date(time);
+}
+
+const unfinished = () => ({ icon: "triangle-alert", title: t("unfinished"), detail: t("unfinished-detail") });
+
+/**
  * Returns the card that takes the place of the form, or null if this device may tap.
  * @param {Door} door
  * @returns {Outcome | null}
@@ -68,7 +81,9 @@ export function accessText(access) {
 export function outcomeOf(door) {
   if (door.kind === "internet") return internetOutcome(door);
   if (!door.own) return null;
-  const { said, time } = door.own;
+  const { said, time, isRemoved, isInterrupted } = door.own;
+  if (isRemoved) return { icon: "ban", title: t("no-access"), detail: t("removed-detail") };
+  if (isInterrupted) return unfinished();
   if (door.kind === "list") {
     return { icon: "clipboard-list", title: t("listed"), detail: t("listed-detail", { time: format.date(time) }) };
   }
@@ -83,6 +98,7 @@ function internetOutcome({ own, device, obstacle, isStale }) {
   if (!device) return { icon: "wifi", title: t("outside"), detail: t("outside-detail") };
   if (!own) return null;
   if (own.status === "removed") return { icon: "ban", title: t("removed"), detail: t("removed-detail") };
+  if (own.status === "interrupted") return unfinished();
   if (own.status === "ended") return { icon: "hourglass", title: t("ended"), detail: t("ended-detail") };
   const detail = t("online-detail", { duration: durationText(own.left), time: endText(own) });
   if (isStale) {
