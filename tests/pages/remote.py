@@ -1,10 +1,18 @@
 """A TV's remote control, for a page in Chromium."""
 
-from tests.web.browser import timers_held
+from tests.web.browser import PROJECTOR, timers_held
 
 ARROWS = ("ArrowDown", "ArrowRight", "ArrowUp", "ArrowLeft")
 _CODES = {"ArrowLeft": 37, "ArrowUp": 38, "ArrowRight": 39, "ArrowDown": 40, "Backspace": 8, "BrowserBack": 166}
-_BACK_OF_TVS = {"Back of webOS": 461, "Back of Tizen": 10009}
+#: The name and the code that each kind of TV sends for Back.
+BACK_OF_TVS = {
+    "Back of webOS": ("Unidentified", 461),
+    "Back of Tizen": ("", 10009),
+    "Back of a later Tizen": ("XF86Back", 10009),
+    "Back of Android": ("", 4),
+    "Back of a set-top box": ("Unidentified", 8),
+}
+TV_AGENT = "Mozilla/5.0 (SMART-TV; Linux; Tizen 6.0)"
 
 _LIST_CONTROLS = """(window.remoteTargets = [...(document.querySelector(":modal") ?? document).querySelectorAll(
         "a[href], button, input, select, textarea, summary, [tabindex], video[controls]")]
@@ -24,15 +32,24 @@ def wait_for_navigation(page):
     page.run(f"import({_MODULE}.name).then(() => {{}})")
 
 
-def press(page, *keys):
-    """Press arrows, "Enter", "Escape", "Backspace", "BrowserBack", "Back of webOS" or "Back of Tizen"."""
+def open_on_tv(browser, url, script=""):
+    """Open a page in a TV's browser, which comes from another page. ``script`` runs before those of the page."""
+    tv = browser.open("about:blank", PROJECTOR)
+    tv.call("Emulation.setUserAgentOverride", userAgent=TV_AGENT)
+    tv.before_load(script)
+    tv.go(url)
+    return tv
+
+
+def press(page, *keys, has_names=True):
+    """Press arrows, "Enter", "Escape", "Backspace", "BrowserBack", or a key of ``BACK_OF_TVS``."""
     for key in keys:
         if key in ("Enter", "Escape"):
             page.press(key)
             continue
-        name = "Unidentified" if key in _BACK_OF_TVS else key
+        name, code = BACK_OF_TVS.get(key) or (key * has_names, _CODES[key])
         for kind in ("rawKeyDown", "keyUp"):
-            page.call("Input.dispatchKeyEvent", type=kind, key=name, windowsVirtualKeyCode=(_CODES | _BACK_OF_TVS)[key])
+            page.call("Input.dispatchKeyEvent", type=kind, key=name, windowsVirtualKeyCode=code)
 
 
 def unreachable(page):

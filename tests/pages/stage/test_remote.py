@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.pages.remote import press, unreachable
+from tests.pages.remote import BACK_OF_TVS, press, unreachable
 from tests.web.browser import PHONE, PROJECTOR
 
 pytestmark = pytest.mark.slow
@@ -41,7 +41,6 @@ def shelf(web, browser, tmp_path):
         page = browser.open(host.url, size)
         page.until("window.t10")
         if size == PROJECTOR:
-            press(page, "ArrowDown")
             page.until("document.activeElement.id === 'up'")
         return page
 
@@ -67,6 +66,14 @@ def test_arrows_reach_each_control_and_stay_in_a_dialog(shelf):
     assert unreachable(tv) == ["yes"]
 
 
+def test_arrows_need_no_name_and_a_held_ok_presses_nothing(shelf):
+    tv = shelf()
+    tv.run("t0.focus()")
+    press(tv, "ArrowRight", "ArrowDown", has_names=False)
+    tv.call("Input.dispatchKeyEvent", type="keyDown", key="Enter", windowsVirtualKeyCode=13, text="\r", autoRepeat=True)
+    assert tv.run("document.activeElement.id") == "t4"
+
+
 def test_fields_keep_the_arrows_that_they_need(shelf):
     tv = shelf()
     tv.run("text.setSelectionRange(1, 1)")
@@ -79,7 +86,7 @@ def test_fields_keep_the_arrows_that_they_need(shelf):
 
 def test_back_closes_a_dialog_before_it_goes_up_and_the_focus_survives(shelf):
     tv = shelf()
-    for key in ("Escape", "Backspace", "BrowserBack", "Back of webOS", "Back of Tizen"):
+    for key in ("Escape", "Backspace", "BrowserBack", *BACK_OF_TVS):
         assert after(tv, "t4", "Enter") == "yes"
         press(tv, key)
         tv.until("document.activeElement.id === 't4' && !window.wentUp")

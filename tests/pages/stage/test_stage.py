@@ -9,11 +9,15 @@ from zyre.web.site.app import PAGES
 pytestmark = pytest.mark.full
 
 STAGES = sorted({path.parent.name for path in PAGES.glob("*/*.[jh][st]*") if "new Stage(" in path.read_text("utf-8")})
-CONTROLS = """[...document.querySelectorAll("button:not(.options *), a, input")]
+CONTROLS = """[...document.querySelectorAll("button:not(.options *, .silent #plays), a, input")]
     .filter((one) => one.checkVisibility({ opacityProperty: true })).length"""
 CODE = "document.querySelector('aside img')?.offsetHeight / innerHeight"
 FITS = """[document.documentElement, document.querySelector(".zyre-frame")]
     .every((one) => one.scrollHeight <= one.clientHeight + 1 && one.scrollWidth <= one.clientWidth + 1)"""
+COVERED = """[...document.querySelectorAll("main *")]
+    .filter((one) => one.offsetHeight && one.getBoundingClientRect().top + 1 <
+        Math.max(...[...document.querySelectorAll("header, header *")]
+            .map((part) => part.getBoundingClientRect().bottom)))"""
 #: The controls stay until `endTimers()`, so that a slow test cannot miss them.
 HOLD_TIMERS = """{
   const [start, held] = [setTimeout, []];
@@ -44,6 +48,18 @@ def test_controls_need_a_mouse_or_a_key_and_the_code_shrinks(web, browser):
         tv.until(f"{CODE} < 0.31")
         for page in (tv, phone):
             page.go("about:blank")
+
+
+def test_the_header_covers_no_content(web, browser, guest):
+    host = web("--only", ",".join(STAGES))
+    guest(host.host_url, "vote").call("ask", text="Which one? " * 15, options=[f"Option {n}" for n in range(8)])
+    for name in STAGES:
+        tv = browser.open(below(host.host_url, name), PROJECTOR)
+        tv.until(f"{CODE} > 0.1")
+        for size in (PROJECTOR, (1920, 1080), (1280, 1024), (1440, 600)):
+            tv.look(size)
+            tv.until(f"innerHeight === {size[1]} && {COVERED}.length === 0")
+        tv.go("about:blank")
 
 
 def test_a_tv_with_a_remote_control_shows_large_bars_and_the_winner(web, browser, guest):

@@ -109,6 +109,7 @@ def test_a_remote_control_turns_the_slides_and_reaches_the_buttons(talk, browser
     remote.press(tv, "Back of Tizen", "ArrowRight")
     is_at(tv, 4)
     remote.press(tv, "ArrowDown")
-    tv.until("document.activeElement.matches('button') && !document.documentElement.matches('.zyre-pointing')")
+    tv.until("document.activeElement.matches('button')")
+    tv.until("!document.documentElement.matches('.zyre-pointing')")
     remote.press(tv, "Enter")
     is_at(tv, 5)

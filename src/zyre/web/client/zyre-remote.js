@@ -1,4 +1,9 @@
 // Spatial navigation: the arrows, OK and Back of a TV's remote control, or of a keyboard. zyre-stage.js loads it.
+//
+// A focused control is always visible: when the controls of a stage fade, they lose the focus, and the next key only
+// brings them back. The focus gets to a control that changes something only by an arrow, or by the page's own choice.
+import { isTV } from "./zyre-devices.js";
+import { NAVIGATING, reveal } from "./zyre-reveal.js";
 
 /** @typedef {{ start: number, end: number, from: number, to: number }} Span a box along a direction, and across it */
 /** @typedef {typeof handleKey} KeyHandler */
@@ -8,8 +13,34 @@ const CONTROLS = "a[href], button, input, select, textarea, summary, [tabindex],
 const TAKES_ENTER = "a[href], button, select, textarea, summary, input:not([type=checkbox], [type=radio])";
 /** Elements that need the left and right arrow, and have no caret that could reach an end. */
 const SLIDERS = "[type=range], [type=number], [type=date], [type=time], [role=slider], video, audio";
-/** The key codes of Back on TVs with webOS and with Tizen. */
-const BACK_CODES = [461, 10009];
+/** The parts of a stage that fade while it is not in use. */
+const FADING = "header, header > *, .zyre-control, .zyre-controls";
+/** The focus never begins within these, because one press of OK could vote, remove something or start a download. */
+const RISKY = `${FADING}, .zyre-risky, .bar, .options, .answers, details`;
+/** The standard names of keys, by their codes. Many TVs send only a code, or a name of their own.
+ * @type {Record<number, string>} */
+const KEY_NAMES = {
+  4: "GoBack", // Android
+  8: "Backspace",
+  13: "Enter",
+  19: "MediaPause",
+  27: "Escape",
+  37: "ArrowLeft",
+  38: "ArrowUp",
+  39: "ArrowRight",
+  40: "ArrowDown",
+  166: "BrowserBack",
+  179: "MediaPlayPause",
+  412: "MediaRewind",
+  413: "MediaStop",
+  415: "MediaPlay",
+  417: "MediaFastForward",
+  461: "GoBack", // webOS
+  10009: "GoBack", // Tizen
+  10252: "MediaPlayPause", // Tizen
+};
+/** Keyboards use only codes below this one, so the name of a higher code is the invention of a TV. */
+const FIRST_CODE_OF_TVS = 256;
 /** Pixels by which neighbours may overlap. */
 const OVERLAP = 4;
 /** How much an offset across the direction counts. Up and down prefer the next row; left and right stay in theirs. */
@@ -19,6 +50,12 @@ const root = document.documentElement;
 
 /** The element that had the focus last, and its place. @type {{ element: HTMLElement, box: DOMRect } | undefined} */
 let last;
+/** The control that we have focused before any key. It gives way if a better one appears. @type {Element | undefined} */
+let offered;
+/** Whether a mouse or a finger was used. The page then needs no focus before the next key. */
+let hasPointer = false;
+/** Whether the controls have faded once. From then on, only a key or the page shows them again. */
+let hasFaded = false;
 
 const openDialog = () =>
   /** @type {HTMLDialogElement | undefined} */ (
@@ -47,6 +84,15 @@ function focused() {
   const element = document.activeElement;
   const isControl = element instanceof HTMLElement && element.matches(CONTROLS) && !element.matches("dialog");
   return isControl && isUsable(element) ? element : undefined;
+}
+
+/** @param {Element} element */
+function isFaded(element) {
+  if (root.classList.contains("zyre-pointing")) return false;
+  for (let part = element.closest(FADING); part; part = part.parentElement?.closest(FADING) ?? null) {
+    if (getComputedStyle(part).opacity === "0") return true;
+  }
+  return false;
 }
 
 /** @param {Element} element */
@@ -105,20 +151,23 @@ function neighbour(element, key) {
   return nearestOf(others.filter((other) => pinnedAround(other) === layer)) ?? next;
 }
 
-/** Returns the control for a focus that has no place: the nearest to its last one, or the first of the content. */
+/** Returns the control for a focus that has no place. That is its last one, or else the nearest harmless one. Without a
+ * last one, the page chooses with `autofocus`. The header's buttons, such as "Invite", are harmless on any page. */
 function startingPoint() {
   const all = controls();
   if (last && all.includes(last.element)) return last.element;
-  const content = all.filter((element) => !element.closest("header") && isOnScreen(element));
-  const preferred = content.find((element) => element.hasAttribute("autofocus"));
+  const preferred = all.find((element) => element.hasAttribute("autofocus"));
+  // A page without a stage has not marked its risky controls.
+  const hasMarks = root.classList.contains("zyre-stage") || !isTV();
+  const harmless = hasMarks ? all.filter((element) => !element.closest(RISKY) && isOnScreen(element)) : [];
   const box = last?.box;
-  const near = box && nearest(content, ({ x, y }) => Math.hypot(x - box.x, y - box.y));
-  return near ?? preferred ?? content[0] ?? all[0];
+  const near = box && nearest(harmless, ({ x, y }) => Math.hypot(x - box.x, y - box.y));
+  return near ?? preferred ?? harmless[0] ?? all.find((element) => element.matches("header button:not(.me), dialog *"));
 }
 
 function rememberFocus() {
   const element = focused();
-  if (element) last = { element, box: boxOf(element) };
+  if (element && element !== offered) last = { element, box: boxOf(element) };
 }
 
 /** @param {HTMLElement} element */
@@ -151,15 +200,19 @@ function move(key) {
   return Boolean(next || element?.matches("select, input"));
 }
 
-function activate() {
+/** @param {boolean} isHeld whether the key is still down from an earlier press, which was meant for another control */
+function activate(isHeld) {
   const element = focused();
-  if (!element || element.matches(TAKES_ENTER) || element.isContentEditable) return false;
+  if (!element) return move("Enter");
+  if (element.matches(":read-write")) return false;
+  if (isHeld) return true;
+  if (element.matches(TAKES_ENTER)) return false;
   element.click();
   return true;
 }
 
-/** @param {KeyboardEvent} event @param {boolean} isTV */
-function goBack({ key }, isTV) {
+/** @param {string} key */
+function goBack(key) {
   const isTyping = focused()?.matches(":read-write");
   if (key === "Backspace" && isTyping) return false;
   const dialog = openDialog();
@@ -170,37 +223,88 @@ function goBack({ key }, isTV) {
   }
   const [button] = usable("[data-back]");
   // At a laptop, Escape or Backspace must not end a talk or the music. At the first page, a TV closes its browser.
-  const leaves = (isTV || !["Escape", "Backspace"].includes(key)) && history.length > 1;
+  const leaves = (isTV() || !["Escape", "Backspace"].includes(key)) && history.length > 1;
+  const shrinks = document.fullscreenElement && (isTV() || key !== "Backspace");
   if (button) button.click();
+  else if (shrinks) document.exitFullscreen();
   else if (leaves) history.back();
-  return Boolean(button) || leaves;
+  return Boolean(button || shrinks || leaves);
 }
 
-/**
- * Handles a key that the page has not used. Returns whether it had an effect.
- * @param {KeyboardEvent} event @param {boolean} isTV
- */
-export function handleKey(event, isTV) {
-  const { key, keyCode, altKey, ctrlKey, metaKey, shiftKey, isComposing } = event;
+/** Handles a key that the page has not used. Returns whether it had an effect. @param {KeyboardEvent} event */
+export function handleKey({ key, repeat, altKey, ctrlKey, metaKey, shiftKey, isComposing }) {
   if (altKey || ctrlKey || metaKey || shiftKey || isComposing) return false;
   if (key.startsWith("Arrow")) return move(key);
-  if (key === "Enter") return activate();
-  const isBack = ["Escape", "Backspace", "BrowserBack", "GoBack"].includes(key) || BACK_CODES.includes(keyCode);
-  return isBack && goBack(event, isTV);
+  if (key === "Enter") return activate(repeat);
+  return ["Escape", "Backspace", "BrowserBack", "GoBack"].includes(key) && goBack(key);
+}
+
+/** Gives a key its standard name before the page sees it. @param {KeyboardEvent} event */
+function nameKey(event) {
+  const { key, keyCode } = event;
+  const lacksName = !key || key === "Unidentified" || keyCode >= FIRST_CODE_OF_TVS;
+  if (lacksName && KEY_NAMES[keyCode]) Object.defineProperty(event, "key", { value: KEY_NAMES[keyCode] });
+}
+
+/** Gives a shelf, or a stage with an `autofocus`, a focus before the first key, so that OK does something at once. */
+function offerFocus() {
+  const isWanted = root.matches(".zyre-stage") && (root.matches(".zyre-remote") || !hasPointer);
+  if (!isWanted || document.body.matches(".entering") || openDialog()) return;
+  const next = startingPoint();
+  if (!next || next === focused() || !(root.matches(".zyre-scrolls") || next.hasAttribute("autofocus"))) return;
+  if (hasFaded && isFaded(next)) return;
+  root.classList.add("zyre-remote");
+  offered = next;
+  next.focus({ preventScroll: true });
 }
 
 /** A remote control has no other way to get the focus back after its element was removed, hidden or disabled. */
 function keepFocus() {
-  if (!root.classList.contains("zyre-remote") || !last) return;
-  if (focused()) return rememberFocus();
-  const next = startingPoint();
+  const element = focused();
+  if (element && element !== offered) return rememberFocus();
+  if (!last) return offerFocus();
+  const next = root.classList.contains("zyre-remote") && startingPoint();
   if (next) focus(next);
 }
 
+/** @param {TransitionEvent} event */
+function dropFadedFocus({ propertyName }) {
+  if (propertyName !== "opacity") return;
+  const element = focused();
+  if (element && isFaded(element) && !element.matches(":read-write")) {
+    element.blur();
+    last = offered = undefined;
+    hasFaded = true;
+  }
+  keepFocus();
+}
+
+function showFocus() {
+  const element = focused();
+  rememberFocus();
+  if (element && isFaded(element)) reveal(NAVIGATING);
+}
+
+/** @param {Event} event */
+function acceptOffer({ type }) {
+  offered = undefined;
+  if (type === "keydown") return rememberFocus();
+  hasPointer = true;
+  root.classList.remove("zyre-remote");
+}
+
 let frame = 0;
-new MutationObserver(() => {
+function planFocus() {
   cancelAnimationFrame(frame);
   frame = requestAnimationFrame(keepFocus);
-}).observe(document.body, { subtree: true, childList: true, attributeFilter: ["hidden", "disabled", "open", "class"] });
-addEventListener("focusin", rememberFocus);
-addEventListener("pointerdown", () => root.classList.remove("zyre-remote"), true);
+}
+
+const attributeFilter = ["hidden", "disabled", "open", "class", "autofocus"];
+new MutationObserver(planFocus).observe(document.body, { subtree: true, childList: true, attributeFilter });
+addEventListener("fullscreenchange", planFocus);
+addEventListener("transitionend", dropFadedFocus);
+addEventListener("focusin", showFocus);
+addEventListener("keydown", nameKey, true);
+for (const type of ["keydown", "pointerdown", "wheel"])
+  addEventListener(type, acceptOffer, { capture: true, passive: true });
+planFocus();

@@ -3,11 +3,8 @@
 import { find, make, t, translated } from "./page.js";
 import { isTV, STAGE } from "./zyre-devices.js";
 import { showCodes } from "./zyre-invite.js";
+import { NAVIGATING, reveal, revealControlsOnUse } from "./zyre-reveal.js";
 
-/** Milliseconds for which the controls stay after the mouse has moved. */
-const POINTING = 2500;
-/** The same after a key of the remote control, with which people are slower. */
-const NAVIGATING = 6000;
 /** The scale below which nobody could read the content. The rest scrolls. */
 const SMALLEST = 0.25;
 /** The scale below which a long word is broken, instead of shrinking all others with it. */
@@ -20,26 +17,6 @@ const wide = matchMedia(STAGE);
 
 export const isStage = () => wide.matches || isTV();
 
-let timer = 0;
-
-function reveal(duration = POINTING) {
-  root.classList.add("zyre-pointing");
-  clearTimeout(timer);
-  timer = window.setTimeout(() => root.classList.remove("zyre-pointing"), duration);
-}
-
-function revealControlsOnUse() {
-  let place = "";
-  for (const type of ["pointerdown", "wheel"]) addEventListener(type, () => reveal(), { passive: true });
-  addEventListener("pointermove", ({ clientX, clientY }) => {
-    // A browser may also report a move when the page changes under a resting mouse.
-    if (place !== `${clientX} ${clientY}`) reveal();
-    place = `${clientX} ${clientY}`;
-  });
-  // After the page's own listeners: a key that has turned a slide needs no controls.
-  addEventListener("keydown", (event) => setTimeout(() => event.defaultPrevented || reveal()));
-}
-
 /** A phone never needs zyre-remote.js, so it is loaded only on a stage, or at the first arrow key. */
 function followRemoteControl() {
   /** @type {import("./zyre-remote.js").KeyHandler | undefined} */
@@ -51,7 +28,7 @@ function followRemoteControl() {
   const onKey = async (event) => {
     if (event.defaultPrevented) return;
     if (!handleKey && event.key?.startsWith("Arrow")) await load().catch(() => {}); // the computer may be away
-    if (!event.key || !handleKey?.(event, isTV())) return;
+    if (!event.key || !handleKey?.(event)) return;
     event.preventDefault();
     reveal(NAVIGATING);
   };
@@ -74,8 +51,10 @@ export function useStage({ scrolls = false } = {}) {
   wide.addEventListener("change", follow);
   follow();
   revealControlsOnUse();
-  followRemoteControl();
+  if (!isTV()) followRemoteControl();
 }
+
+if (isTV()) followRemoteControl(); // also for the pages without a stage
 
 /** Lays out `#room` as a stage, for as long as the screen is one. Its `aside` gets the codes. */
 export class Stage {
