@@ -62,7 +62,7 @@ def test_the_computer_plays_one_song_after_the_other(web, browser, home, tmp_pat
     assert len(list(home.rglob("*.mp3"))) == 1  # for the next run
 
 
-def test_a_restart_keeps_the_queue_and_deletes_removed_songs(web, browser, home, tmp_path):
+def test_a_restart_keeps_the_queue_and_clears_away_unused_files(web, browser, home, tmp_path):
     host = web("music", "--silent")
     phone = browser.open(host.url)
     phone.choose(song(tmp_path / "First.mp3", 60))

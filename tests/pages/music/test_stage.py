@@ -42,6 +42,8 @@ def test_ok_allows_sound_and_arrows_reach_each_control(web, browser, tmp_path, m
     tv.run("document.querySelector('#queue li:last-child .next').focus()")
     tv.until(f"queue.scrollLeft > 0 && {VISIBLE_CONTROLS} === ''")
     phone.tap("Skip")
-    tv.until(f"{TITLE('Song 0')} && queue.scrollLeft === 0 && document.activeElement.id === 'pause'")
+    tv.until(f"{TITLE('Song 0')} && queue.scrollLeft === 0")
+    press(tv, "Enter")
+    tv.until("document.activeElement.id === 'pause' && pause.dataset.icon === 'play-filled'")
     stand_ins = "[...document.querySelectorAll('.cover')].map((one) => getComputedStyle(one).backgroundImage)"
     assert len(set(tv.run(stand_ins))) == 5

@@ -1,6 +1,6 @@
 // Brings a song from this device into the queue.
 import { make, t } from "./page.js";
-import { isAway, MOST_SECONDS } from "./party.js";
+import { MOST_SECONDS } from "./party.js";
 
 const ENDING = /\.\w{1,5}$/;
 /** Bytes and seconds up to which a song is decoded to measure it. That takes about 20 MB of memory for each minute. */
@@ -40,7 +40,7 @@ async function lengthOf(song) {
  */
 function ask(room, call, fields) {
   return room.call(call, fields).catch((error) => {
-    if (isAway(error)) return {};
+    if (error.why === "offline") return {};
     throw error;
   });
 }

@@ -5,7 +5,7 @@ import { isAnonymous, Party } from "./party.js";
 import { Player } from "./player.js";
 import { drawCover, QueueList } from "./queue-list.js";
 import { countAsPerson, persons } from "./zyre-devices.js";
-import { clockText, isStage, Stage, sendFiles, trying, stage as wideScreen, write } from "./zyre-kit.js";
+import { actsOn, clockText, isStage, Stage, sendFiles, trying, stage as wideScreen, write } from "./zyre-kit.js";
 import { reported } from "./zyre-safari.js";
 
 /** Milliseconds between two comparisons with the common clock. */
@@ -17,6 +17,8 @@ const LONG_TITLE = 32;
 
 /** Only a stage loads stage.js and its style. @type {typeof import("./stage.js") | undefined} */
 let onStage;
+/** @type {typeof import("./removed-list.js") | undefined} */
+let removedList;
 
 async function loadStage() {
   if (isStage()) onStage ??= await import("./stage.js").catch(() => undefined); // the computer may be away
@@ -47,8 +49,9 @@ function drawSong() {
   const place = loudspeaker();
   const activity = now ? t("playing", { place }) : t("ready", { place });
   const where = state.data.paused ? t("paused", { place }) : activity;
-  write(find("#where"), place ? where : t("no-loudspeaker"));
-  find("#where").dataset.icon = place ? "volume-2" : "volume-x";
+  const problem = player.isBlocked ? t("wants-tap") : !place && t("no-loudspeaker");
+  write(find("#where"), problem || where);
+  find("#where").dataset.icon = problem ? "volume-x" : "volume-2";
   find("#title").classList.toggle("long", `${now?.title}`.length > LONG_TITLE);
   write(find("#title"), now?.title ?? t("nothing"));
   write(find("#artist"), now?.artist ?? "");
@@ -64,6 +67,8 @@ function drawControls() {
   write(find("#pause"), state.data.paused ? t("go-on") : t("pause"));
   find("#pause").dataset.icon = state.data.paused ? "play-filled" : "pause-filled";
   find("#skip").ariaPressed = wantsToSkip(room);
+  actsOn(find("#skip"), `${party.now?.id} ${wantsToSkip(room)}`);
+  find("#show-removed").hidden = !party.removed.length;
   find("#plays").ariaPressed = Boolean(room.me.plays);
   find("#signature").hidden = !isAnonymous(room.name) || !voters.some(({ uuid }) => uuid === room.uuid);
   if (!room.online) return; // page.js may have disabled all controls
@@ -86,13 +91,21 @@ function draw() {
   drawSong();
   drawControls();
   list.draw();
+  removedList?.draw(party);
   stage.people = persons(room).length;
   stage.isUnderway = Boolean(party.now);
-  onStage?.draw(party, Boolean(loudspeaker()));
+  onStage?.draw(party, Boolean(loudspeaker()) && !player.isBlocked);
   tick();
 }
 
-find("#plays").onclick = () => player.toggle();
+find("#plays").onclick = () => {
+  player.toggle();
+  if (room.me.plays) actsOn(find("#plays"), performance.now()); // a second tap must not end the sound again
+};
+find("#show-removed").onclick = trying(async () => {
+  removedList ??= await import("./removed-list.js");
+  removedList.open(party);
+});
 find("#pause").onclick = trying(() => room.call("pause", { paused: !state.data.paused }));
 find("#skip").onclick = () => {
   countAsPerson(room);

@@ -1,4 +1,4 @@
-// The room and its shared state, which program.py describes.
+// The room and its shared state, which program.py and waiting.py describe.
 import { t } from "./page.js";
 
 /**
@@ -7,7 +7,8 @@ import { t } from "./page.js";
  * @property {string} file its name in the shared folder
  * @property {string} title
  * @property {number} seconds
- * @property {number} at orders the queue
+ * @property {number} at when it was added
+ * @property {number} [removedAt]
  * @property {string} [artist]
  * @property {string} [cover] a name in the shared folder
  * @property {string} [warning] names a damaged part
@@ -19,9 +20,14 @@ import { t } from "./page.js";
 
 /** Limit of a song's length, as in sound.py. */
 export const MOST_SECONDS = 86400;
+/** Seconds for which the trash keeps a song. */
+const TRASH_LASTS = 30 * 86400;
 
-/** @param {{why?: string}} error of a call */
-export const isAway = ({ why }) => why === "offline";
+/** Returns the valid entries of a map. @param {Record<string, any>} entries @returns {Song[]} */
+const songsIn = (entries) =>
+  Object.entries(entries)
+    .map(([id, song]) => ({ ...song, id }))
+    .filter(({ seconds }) => seconds < MOST_SECONDS);
 
 export class Party {
   /** @param {import("./zyre.js").Room} room @param {import("./zyre.js").State<Record<string, any>>} state */
@@ -29,6 +35,7 @@ export class Party {
     this.room = room;
     this.state = state;
     this.queue = state.map("queue");
+    this.trashed = state.map("removed");
     /** For each guest, the id of the song that it wants to skip. */
     this.skips = state.map("skips");
     /** The names that guests have typed on this page, which lets them in without one. */
@@ -48,8 +55,22 @@ export class Party {
 
   /** @returns {Song[]} in the order in which they will play */
   get waiting() {
-    const songs = Object.entries(this.queue.data).map(([id, song]) => ({ ...song, id }));
-    return songs.filter(({ seconds }) => seconds < MOST_SECONDS).sort((one, other) => one.at - other.at);
+    const { order } = this.state.data;
+    const places = new Map(Array.isArray(order) ? order.map((id, place) => [id, place]) : []);
+    const placeOf = (/** @type {Song} */ { id }) => places.get(id) ?? places.size; // a new song has no place yet
+    return songsIn(this.queue.data).sort((one, other) => placeOf(one) - placeOf(other) || one.at - other.at);
+  }
+
+  /** @returns {Song[]} the removed and skipped songs that this guest may put back, the latest first */
+  get removed() {
+    const age = (/** @type {Song} */ { removedAt = 0 }) => this.room.clock.now() - removedAt;
+    const songs = songsIn(this.trashed.data).filter((song) => this.mayChange(song) && age(song) < TRASH_LASTS);
+    return songs.sort((one, other) => (other.removedAt ?? 0) - (one.removedAt ?? 0));
+  }
+
+  /** Whether this guest may remove a song, and put it back. @param {Song} song */
+  mayChange({ uuid }) {
+    return uuid === this.room.uuid || Boolean(this.room.page?.isHost);
   }
 
   /** @param {string | undefined} file */
@@ -65,25 +86,19 @@ export class Party {
     return name && t("by", { name: `\u2068${shown}\u2069` }); // the marks isolate its direction
   }
 
-  /** Moves a song to the front, unless it has left the queue in the meantime. @param {string} id */
-  playNext(id) {
-    return this.#change("play_next", id, () =>
-      this.queue.set((songs) => songs[id] && { [id]: { ...songs[id], at: this.waiting[0].at - 1 } }),
-    );
+  /** Moves a song to the front, unless it has left the queue in the meantime. @param {string} song its id */
+  playNext(song) {
+    return this.room.call("play_next", { song });
   }
 
-  /** @param {string} id */
-  remove(id) {
-    return this.#change("remove", id, () => this.queue.set({ [id]: undefined }));
+  /** Resolves to false if the song has left the queue in the meantime. @param {string} song its id */
+  remove(song) {
+    return this.room.call("remove", { song });
   }
 
-  /** A guest may write only its own entries, so the program changes a song. If it is away, we try to write.
-   * @param {string} call @param {string} song @param {() => unknown} write */
-  #change(call, song, write) {
-    return this.room.call(call, { song }).catch((error) => {
-      if (!isAway(error)) throw error;
-      write();
-    });
+  /** @param {string} song its id */
+  restore(song) {
+    return this.room.call("restore", { song });
   }
 }
 

@@ -1,6 +1,7 @@
 // Lets this device be a loudspeaker, which follows the common clock.
 import { InStep } from "./in-step.js";
 import { t } from "./page.js";
+import { attempt } from "./zyre-connection.js";
 import { toast } from "./zyre-kit.js";
 import { isWebKit } from "./zyre-safari.js";
 
@@ -8,8 +9,12 @@ const SILENCE = "data:audio/wav;base64,UklGRiYAAABXQVZFZm10IBAAAAABAAEAQB8AAIA+A
 /** Attempts to load a song, and milliseconds between them. A short loss of the network looks like a bad file. */
 const ATTEMPTS = 3;
 const RETRY = 1000;
+/** The key with which a tab stays a loudspeaker over a reload. */
+const PLAYS = "zyre-music-plays";
 
 export class Player {
+  /** Whether this device should play, but its browser allows no sound before the next tap or key. */
+  isBlocked = false;
   #party;
   #audio;
   #step;
@@ -26,12 +31,15 @@ export class Player {
       this.#forgetFailures();
       this.#retry();
     });
+    if (attempt(() => sessionStorage.getItem(PLAYS))) party.room.show({ plays: true });
   }
 
   /** Call this during a tap: phones allow sound only if it first begins with one. */
   toggle() {
     const { room } = this.#party;
+    this.isBlocked = false;
     room.show({ plays: !room.me.plays });
+    attempt(() => sessionStorage.setItem(PLAYS, room.me.plays ? "yes" : ""));
     if (!this.#audio.src) this.#audio.src = SILENCE;
     if (room.me.plays) this.#audio.play().catch(() => {});
   }
@@ -84,7 +92,7 @@ export class Player {
   #onRefusal({ name }) {
     const { room } = this.#party;
     if (name !== "NotAllowedError" || !room.me.plays) return;
+    this.isBlocked = true;
     room.show({ plays: false });
-    toast(t("wants-tap"));
   }
 }

@@ -1,5 +1,5 @@
 """A music queue for all phones. Pages add songs to the shared map ``queue``, and votes for skipping to ``skips``. This
-program starts each song.
+program starts each song; waiting.py has their order.
 
 The key ``now`` holds the present song, with its ``start`` time on the cluster's clock, so that all loudspeakers play in
 step. During a pause, the song has a ``position`` instead. If a second computer runs the page, it has the same songs,
@@ -11,11 +11,9 @@ next song begins.
 
 from __future__ import annotations
 
-import threading
 from contextlib import suppress
-from pathlib import Path
 from time import monotonic
-from typing import Any, Final, TypeGuard
+from typing import Any, Final
 
 from zyre.identity import PeerId
 from zyre.peer_versions import speaks_other_protocol
@@ -29,10 +27,10 @@ from zyre.web.files.media.reading import Unreadable
 from zyre.web.files.shared_listing import Sharing
 from zyre.web.pages.music.begun import BEGUN_CHECK_INTERVAL, Begun
 from zyre.web.pages.music.loudspeaker import Loudspeaker
-from zyre.web.pages.music.songs import Songs
-from zyre.web.pages.music.sound import MAX_SONG_SECONDS
+from zyre.web.pages.music.songs import Song, Songs, is_song
 from zyre.web.pages.music.tags import one_line
 from zyre.web.pages.music.turns import Turns
+from zyre.web.pages.music.waiting import Waiting
 from zyre.web.site.page import Caller, Obstacle, Page, Refusal
 from zyre.web.stores.devices import is_person
 
@@ -47,6 +45,8 @@ _END_GRACE_SECONDS: Final = 2.0
 #: For this many seconds after our start, no song is dropped for a missing file. We may still discover a second computer
 #: that has the files of the stored queue.
 _DISCOVERY_TIMEOUT: Final = 3.0
+#: Seconds after our start in which open pages connect again. Until then, one stored vote could look like a majority.
+_RECONNECT_SECONDS: Final = 10.0
 #: The node header that says whether this computer can play sound.
 _HEADER: Final = "X-WEB-LOUDSPEAKER"
 #: The node header that holds the id of the present song while this computer lacks its file.
@@ -57,7 +57,6 @@ _ONLY_PAGES: Final = 'No loudspeaker yet: tap "Play here" on a phone or TV.'
 _NO_FFPLAY: Final = Obstacle(_ONLY_PAGES, "Or install ffmpeg with ffplay, and start again.")
 _NO_DEVICE: Final = Obstacle(_ONLY_PAGES, "Or connect one to the computer.")
 
-_Song = dict[str, Any]
 #: The name of the shared folder with the songs of the guests.
 _SONGS: Final = "songs of zyre web music"
 
@@ -67,18 +66,23 @@ def start(page: Page, is_silent: bool = False) -> None:
     set."""
     folder = page.data / "songs"
     page.stores_state = True
-    # This runs last, when the folder is no longer shared.
-    page.on_end(lambda: _delete_unused(folder, page.state))
     page.share(folder, Sharing(hides_place_in=FILMS))  # a guest may add a film from their phone as a song
+    songs = Songs(page, page.trash(folder))
+    # This runs when the folder is no longer shared.
+    page.on_end(lambda: songs.trash_all_but(_all_entries(page.state)))
     page.keep(page.node.files.share(folder, _SONGS))
     for header in (_HEADER, _LACKS):
         runtime_of(page.node).host.restrict_header(header)
-    speaker, songs = Loudspeaker(not is_silent), Songs(page)
+    speaker = Loudspeaker(not is_silent)
     page.on_end(speaker.stop)
     music = _Music(page, speaker, songs)
+    music.recover()
     page.on_end(music.suspend)
-    for call in (music.pause, music.play_next, music.remove, songs.offer, songs.prepare, songs.discard):
+    waiting = music.waiting
+    for call in (music.pause, waiting.play_next, waiting.remove, waiting.restore):
         page.call(call)
+    for file_call in (songs.offer, songs.prepare, songs.discard):
+        page.call(file_call)
     page.status, page.obstacle = music.status, music.obstacle
     page.every(_DECISION_INTERVAL, music.decide)
     page.every(_START_DELAY, music.read_unprepared)
@@ -86,20 +90,8 @@ def start(page: Page, is_silent: bool = False) -> None:
     page.every(BEGUN_CHECK_INTERVAL, music.begun.check)
 
 
-def _delete_unused(folder: Path, state: State) -> None:
-    """Delete the files that no song needs any more, such as those of removed songs."""
-    songs = filter(_is_song, [*state.map("queue").values(), *state.map("begun").values(), state.get("now")])
-    needed = {str(song.get(field)) for song in songs for field in ("file", "cover")}
-    for path in folder.glob("[!.]*"):
-        if path.name not in needed:
-            with suppress(OSError):
-                path.unlink()
-
-
-def _is_song(song: Any) -> TypeGuard[_Song]:
-    kinds = {"file": str, "title": str, "seconds": int | float, "at": int | float}
-    has_fields = isinstance(song, dict) and all(isinstance(song.get(name), kind) for name, kind in kinds.items())
-    return has_fields and song["seconds"] < MAX_SONG_SECONDS
+def _all_entries(state: State) -> list[Any]:
+    return [state.get("now"), *(song for name in ("queue", "begun", "removed") for song in state.map(name).values())]
 
 
 class _Music:
@@ -108,52 +100,40 @@ class _Music:
     def __init__(self, page: Page, speaker: Loudspeaker, songs: Songs) -> None:
         state = blind(page.state)
         self._page, self._node, self._state, self._speaker, self._songs = page, page.node, state, speaker, songs
-        self._queue, self._skips = state.map("queue"), state.map("skips")
-        self.begun = Begun(state, lambda song: _is_song(song) and bool(songs.find(song)))
+        self.waiting, self._skips = Waiting(state, songs, page.node.clock.now), state.map("skips")
+        self.begun = Begun(state, lambda song: is_song(song) and bool(songs.find(song)))
         self._headers = {_HEADER: "no", _LACKS: ""}
         self._turns = Turns(self._node.uuid)
         self._started_at = monotonic()
         self._lacks_loudspeaker = False
         self._has_output = True
-        self._read: dict[str, _Song] = {}
+        self._read: dict[str, Song] = {}
         """The last result of ``read_unprepared``, under the id of its song."""
-        self._queue_lock = threading.Lock()
-        """Keeps a call from putting a song back into the queue while ``decide`` starts it."""
+        self._overdue: Song | None = None
+        """The song that was playing when the last run crashed, if its time has run out since then."""
+        self._has_stored_votes = False
 
     def pause(self, guest: Caller, paused: bool) -> None:
         """Stop or continue the music for all."""
         self._state["paused"] = paused
 
-    def play_next(self, guest: Caller, song: str) -> None:
-        """Move a waiting song to the front. Pages cannot do that themselves, because a guest may write only its own
-        entries."""
-        with self._queue_lock:
-            waiting = {name: entry for name, entry in self._queue.copy().items() if _is_song(entry)}
-            if song in waiting:
-                self._queue[song] = {**waiting[song], "at": min(entry["at"] for entry in waiting.values()) - 1}
-
-    def remove(self, guest: Caller, song: str) -> None:
-        """Remove a waiting song for the guest who has added it, or for the host. The guest could not delete the entry
-        after someone else has moved or restored it."""
-        with self._queue_lock:
-            entry: dict[str, Any] = self._queue.get(song, {})
-            if not _is_song(entry):
-                return
-            if not guest.is_host and entry.get("uuid") != guest.uuid:
-                raise Refusal("Only the host can remove the song of another guest.", code="foreign-song")
-            self._queue.pop(song, None)
+    def recover(self) -> None:
+        """Note the problems of a stored song that ``decide`` must handle. Call this once, at the start."""
+        if is_song(now := self._state.get("now")):
+            self._overdue = now if self._has_ended(now, self._node.clock.now()) else None
+            self._has_stored_votes = now.get("id") in self._skips.values()
 
     def suspend(self) -> None:
         """Stop the clock of the present song, so that the next run goes on from here. If another computer has the page,
         the song goes on there."""
         now = self._state.copy().get("now")
-        if _is_song(now) and not any(GROUP + _SONGS in peer.groups for peer in self._other_nodes()):
+        if is_song(now) and not any(GROUP + _SONGS in peer.groups for peer in self._other_nodes()):
             _set_running(now, False, self._node.clock.now())
             self._state["now"] = now
 
     def status(self) -> str:
         """Return the number of songs that play or wait."""
-        count = len(self._queue) + ("now" in self._state)
+        count = len(self.waiting.queue) + ("now" in self._state)
         return counted(count, "song") if count else ""
 
     def obstacle(self) -> Obstacle | None:
@@ -177,8 +157,17 @@ class _Music:
 
     def decide(self) -> None:
         """End, begin, stop or continue a song."""
-        with self._queue_lock:
-            self._decide()
+        with self.waiting.lock:
+            if self._overdue is None:
+                self._decide()
+            elif monotonic() - self._started_at >= _DISCOVERY_TIMEOUT:
+                self._rewind(self._overdue)
+                self._overdue = None
+
+    def _rewind(self, song: Song) -> None:
+        """Let a song begin again, unless another computer has gone on with the music in the meantime."""
+        if self._state.get("now") == song:
+            self._state["now"] = _at_beginning(song)
 
     def _decide(self) -> None:
         self._announce(_HEADER, "yes" if self._speaker.works else "no")
@@ -190,8 +179,10 @@ class _Music:
         before = self._state.get("now")
         now = before and {**before, **({} if before.get("isRead") else self._read.get(before["id"], {}))}
         title, cause = (now["title"], self._why_unplayable(now, players, bool(computers))) if now else ("", "")
-        if not now or cause or self._has_ended(now, time) or self._is_voted_out(now, people):
-            now = self._first_waiting(_id_of(before))
+        is_skipped = bool(now and (cause or self._is_voted_out(now, people)))
+        waiting = self.waiting.in_order()
+        if not now or is_skipped or self._has_ended(now, time):
+            now = _first_of(self.begun.displaced(_id_of(before)) | waiting)
         if not self._may_write(before, now):
             return
         if cause:
@@ -201,7 +192,7 @@ class _Music:
         ready = [uuid for uuid in computers if now and self._has_file(uuid, now)]
         if now:
             _set_running(now, bool(has_page or ready) and not self._state.get("paused"), time)
-        self._publish(before, now, bool(computers))
+        self._publish(before, now, bool(computers), is_skipped)
         self._play(now if not has_page and min(ready, default=None) == self._node.uuid else None, time)
 
     def _other_nodes(self) -> list[Peer]:
@@ -210,7 +201,7 @@ class _Music:
         trust = runtime_of(self._node).host.machine.trust
         return [peer for peer in self._node.peers.nodes if trust.admits(peer) and not speaks_other_protocol(peer)]
 
-    def _has_file(self, computer: PeerId, song: _Song) -> bool:
+    def _has_file(self, computer: PeerId, song: Song) -> bool:
         """Whether ``computer`` has the song's file. The file may still be in transfer, and the song's clock must not
         run while no loudspeaker can play it."""
         if computer == self._node.uuid:
@@ -218,7 +209,7 @@ class _Music:
         peer = self._node.peers.get(computer)
         return peer is not None and peer.headers.get(_LACKS) != one_line(song["id"])
 
-    def _may_write(self, before: Any, now: _Song | None) -> bool:
+    def _may_write(self, before: Any, now: Song | None) -> bool:
         present = _id_of(before)
         if _id_of(self._state.get("now")) != present:
             # Another computer changed the song after we read ``before``. Our decision is outdated, and would overwrite
@@ -236,14 +227,14 @@ class _Music:
             self._headers[header] = value
             self._node.set_header(header, value)
 
-    def _why_unplayable(self, song: _Song, players: list[dict[str, Any]], has_computer: bool) -> str:
+    def _why_unplayable(self, song: Song, players: list[dict[str, Any]], has_computer: bool) -> str:
         if self._is_lost(song):
             return "the computer does not have it any more, so add it again"
         if players and not has_computer and not _can_play(players, song):
             return "the browser that is the loudspeaker does not play it"
         return one_line(str(song.get("damage", "")))
 
-    def _is_lost(self, song: _Song) -> bool:
+    def _is_lost(self, song: Song) -> bool:
         """Whether no computer has the song's file. As long as one has it, the others will get it
         from there. Also announces whether this computer lacks the file."""
         lacked = "" if self._songs.find(song) else one_line(song["id"])
@@ -253,29 +244,27 @@ class _Music:
         others = [peer for peer in self._other_nodes() if self._page.group in peer.groups]
         return all(peer.headers.get(_LACKS) == lacked for peer in others)
 
-    def _has_ended(self, song: _Song, time: float) -> bool:
+    def _has_ended(self, song: Song, time: float) -> bool:
         return bool(time >= song.get("start", time) + song["seconds"] + _END_GRACE_SECONDS * self._speaker.is_playing)
 
-    def _is_voted_out(self, song: _Song, people: dict[str, dict[str, Any]]) -> bool:
+    def _is_voted_out(self, song: Song, people: dict[str, dict[str, Any]]) -> bool:
+        if self._has_stored_votes and monotonic() - self._started_at < _RECONNECT_SECONDS:
+            return False
         votes = {uuid for uuid, skipped in self._skips.items() if skipped == song["id"] and uuid in people}
         voters = votes | {uuid for uuid, person in people.items() if is_person(person)}
         return 2 * len(votes) > len(voters)
 
-    def _first_waiting(self, present: str | None) -> _Song | None:
-        songs = self.begun.displaced(present) | self._queue.copy()
-        waiting = [{**song, "id": name, "position": 0.0} for name, song in songs.items() if _is_song(song)]
-        first = min(waiting, key=lambda song: (song["at"], song["id"]), default=None)
-        return None if first is None else {name: value for name, value in first.items() if name != "start"}
-
-    def _play(self, song: _Song | None, time: float) -> None:
+    def _play(self, song: Song | None, time: float) -> None:
         if song and "start" in song and time >= song["start"] and (path := self._songs.find(song)):
             self._speaker.play(path, time - song["start"], (song["id"], song["start"]))
         else:
             self._speaker.stop()
 
-    def _publish(self, before: Any, now: _Song | None, has_computer: bool) -> None:
+    def _publish(self, before: Any, now: Song | None, has_computer: bool, is_skipped: bool) -> None:
         if self._state.get("hasComputer") != has_computer:
             self._state["hasComputer"] = has_computer
+        if now is None and self._state.get("paused"):
+            self._state["paused"] = False  # or the next song would wait without a visible reason
         if now == before:
             return
         is_change = _id_of(now) != _id_of(before)
@@ -291,20 +280,30 @@ class _Music:
                 self._state.pop("now", None)
             else:
                 self._state["now"] = now
-                self._queue.pop(now["id"], None)
-        if is_over and (now is None or now["file"] != before["file"]):
+                self.waiting.queue.pop(now["id"], None)
+        if is_over and is_skipped:
+            self.waiting.keep_skipped(before)
+        elif is_over and (now is None or now["file"] != before["file"]):
             self._songs.delete(before)
 
 
-def _id_of(song: _Song | None) -> str | None:
+def _id_of(song: Song | None) -> str | None:
     return song["id"] if song else None
 
 
-def _can_play(players: list[dict[str, Any]], song: _Song) -> bool:
+def _first_of(songs: dict[str, Song]) -> Song | None:
+    return next((_at_beginning({**song, "id": name}) for name, song in songs.items()), None)
+
+
+def _at_beginning(song: Song) -> Song:
+    return {name: value for name, value in song.items() if name != "start"} | {"position": 0.0}
+
+
+def _can_play(players: list[dict[str, Any]], song: Song) -> bool:
     return any(player.get("failed") != song["id"] for player in players)
 
 
-def _set_running(song: _Song, is_running: bool, time: float) -> None:
+def _set_running(song: Song, is_running: bool, time: float) -> None:
     if is_running and "start" not in song:
         song["start"] = time + _START_DELAY - song.pop("position")
     elif not is_running and "start" in song:

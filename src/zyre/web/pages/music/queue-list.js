@@ -1,6 +1,6 @@
 // Shows the songs that wait.
 import { each, explain, find, format, make, t, translated } from "./page.js";
-import { clockText, steady, toast, trying, write } from "./zyre-kit.js";
+import { actsOn, clockText, steady, toast, trying, write } from "./zyre-kit.js";
 
 /** @typedef {import("./party.js").Song & {isGone?: boolean}} Song */
 
@@ -36,15 +36,15 @@ export class QueueList {
       find("#queue"),
       songs,
       (song) => this.#makeRow(song),
-      (row, song) => this.#drawRow(row, song),
+      (row, song) => this.#drawRow(row, song, songs.indexOf(song)),
     );
     find("#empty").hidden = songs.length > 0;
     write(find("#count"), songs.length > 1 ? format.number(songs.length) : "");
   }
 
   /** @param {Song} song */
-  #makeRow({ id, title, artist, seconds, uuid }) {
-    const { room } = this.#party;
+  #makeRow(song) {
+    const { id, title, artist, seconds } = song;
     const words = make(
       "div",
       { className: "words" },
@@ -64,14 +64,14 @@ export class QueueList {
       return this.#party.playNext(id);
     });
     const remove = make("button", { className: "remove", "data-icon": "x" });
-    remove.onclick = trying(() => this.#remove(id));
-    remove.hidden = uuid !== room.uuid && !room.page?.isHost;
+    remove.onclick = trying(() => this.#remove(song));
+    remove.hidden = !this.#party.mayChange(song);
     const cover = make("span", { className: "cover", "data-icon": "music", ariaHidden: "true" });
     return make("li", {}, cover, words, make("div", { className: "actions zyre-control" }, next, remove));
   }
 
-  /** @param {Element} row @param {Song} song */
-  #drawRow(row, song) {
+  /** @param {Element} row @param {Song} song @param {number} place */
+  #drawRow(row, song, place) {
     row.classList.toggle("gone", Boolean(song.isGone));
     drawCover(/** @type {HTMLElement} */ (row.children[0]), this.#party.urlOf(song.cover), song.title);
     write(row.querySelector(".by"), this.#party.addedBy(song));
@@ -79,13 +79,13 @@ export class QueueList {
     const [next, remove] = row.querySelectorAll("button");
     next.ariaLabel = t("play-song-next", { title: song.title });
     Object.assign(remove, { ariaLabel: t("remove-song", { title: song.title }), title: t("remove") });
+    // Another present song can move all rows, because its title may need more lines.
+    for (const button of [next, remove]) actsOn(button, `${song.id} ${place} ${this.#party.now?.id}`);
   }
 
-  /** @param {string} id */
-  async #remove(id) {
-    const { queue } = this.#party;
-    const song = queue.data[id];
-    await this.#party.remove(id);
-    toast(t("removed", { title: song.title }), t("undo"), () => queue.set({ [id]: song }));
+  /** @param {Song} song */
+  async #remove({ id, title }) {
+    const undo = trying(() => this.#party.restore(id));
+    if (await this.#party.remove(id)) toast(t("removed", { title }), t("undo"), undo);
   }
 }

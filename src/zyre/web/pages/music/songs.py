@@ -1,4 +1,4 @@
-"""Checks, measures and deletes the song files of the queue. Covers and rewritten songs are stored in the shared folder,
+"""Checks, measures and removes the song files of the queue. Covers and rewritten songs are stored in the shared folder,
 so a second computer gets them, too.
 
 If ffmpeg is installed, a song plays to its real end even if its header gives a wrong length, or none. Without ffmpeg,
@@ -9,30 +9,40 @@ copy-protected files are refused, but a song that is only truncated, or has dama
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeGuard
 
 from zyre.web.files.media.ffmpeg import has_ffmpeg
 from zyre.web.files.media.reading import Unreadable, read_apart
-from zyre.web.pages.music.sound import MAX_SONG_BYTES, TIMEOUT, Sound, measure, rewrite
+from zyre.web.pages.music.sound import MAX_SONG_BYTES, MAX_SONG_SECONDS, TIMEOUT, Sound, measure, rewrite
 from zyre.web.pages.music.tags import one_line, read_cover, read_tags
 from zyre.web.site.page import Caller, Page, Refusal
+from zyre.web.site.page_trash import PageTrash
 
-__all__ = ["Songs"]
+__all__ = ["Song", "Songs", "is_song"]
 
 #: Timeout, in seconds, for a child process that runs ffmpeg. It is longer than ffmpeg's own timeout, so that the child
 #: is still alive to kill ffmpeg.
 _CHILD_TIMEOUT: Final = TIMEOUT + 5
+
+type Song = dict[str, Any]
+
+
+def is_song(song: Any) -> TypeGuard[Song]:
+    """Whether a value of the shared state, which any guest can write, is a valid entry of the queue."""
+    kinds = {"file": str, "title": str, "seconds": int | float, "at": int | float}
+    has_fields = isinstance(song, dict) and all(isinstance(song.get(name), kind) for name, kind in kinds.items())
+    return has_fields and song["seconds"] < MAX_SONG_SECONDS
 
 
 class Songs:
     """The song files in the page's shared folder. In all methods, ``file`` is the name in that folder, and ``name`` is
     the name that the song had on the phone."""
 
-    def __init__(self, page: Page) -> None:
-        self._page = page
+    def __init__(self, page: Page, trash: PageTrash) -> None:
+        self._page, self._trash = page, trash
 
     def offer(self, guest: Caller, name: str, size: int) -> None:
         """Refuse a huge file before its upload."""
@@ -49,9 +59,9 @@ class Songs:
             raise self._refusal(name, cause) from None
 
     def discard(self, guest: Caller, file: str, name: str) -> None:
-        """Delete an uploaded song, and raise Refusal. If the computer lacks ffmpeg, the page measures songs itself, and
+        """Remove an uploaded song, and raise Refusal. If the computer lacks ffmpeg, the page measures songs itself, and
         calls this when that fails."""
-        self.delete({"file": file, "cover": _cover_of(file)})
+        self.trash({"file": file, "cover": _cover_of(file)}, guest.name)
         raise self._refusal(name, "it is damaged, or its format needs ffmpeg on the computer")
 
     def _refusal(self, name: str, cause: str | Exception) -> Refusal:
@@ -97,11 +107,37 @@ class Songs:
         return None
 
     def delete(self, song: Mapping[str, Any]) -> None:
-        """Delete the files of a song."""
-        for file in filter(None, (song["file"], song.get("cover"))):
-            # Windows cannot delete a file while it is being sent. It is then deleted when the page ends.
+        """Delete the files of a song for good."""
+        for file in _files_of(song):
+            # Windows cannot delete a file while it is being sent. It is then removed when the page ends.
             with suppress(Refusal, OSError):
-                self._page.file(str(file)).unlink()
+                self._page.file(file).unlink()
+
+    def trash(self, song: Mapping[str, Any], by: str) -> None:
+        """Move the files of a song into the trash, in the name of a guest."""
+        for file in _files_of(song):
+            # If a file is busy or the disk is full, the file stays in the folder, where ``restore`` also finds it.
+            with suppress(Refusal, OSError):
+                self._trash.remove(self._page.file(file), by=by)
+
+    def restore(self, song: Mapping[str, Any]) -> None:
+        """Take the files of a song out of the trash. Raises Refusal if its sound is lost."""
+        trash = self._trash.contents
+        missing = {file for file in _files_of(song) if not self.find({"file": file})}
+        for version in {one.path: one for one in reversed(trash.files()) if one.path in missing}.values():
+            trash.restore(version)
+        self._page.file(song["file"])
+
+    def trash_all_but(self, songs: Iterable[Any]) -> None:
+        """Move the files that belong to none of ``songs`` into the trash, such as uploads that never got an entry."""
+        needed = {file for song in filter(is_song, songs) for file in _files_of(song)}
+        for path in self._trash.folder.glob("[!.]*"):
+            if path.name not in needed:
+                self.trash({"file": path.name}, "")
+
+
+def _files_of(song: Mapping[str, Any]) -> list[str]:
+    return [str(file) for file in (song["file"], song.get("cover")) if file]
 
 
 def _cover_of(file: str) -> str:
