@@ -81,6 +81,18 @@ def camera(folder):
         return {"secret": _secret(page)}
 
 
+def subtitle_owners(folder, films=0):
+    from types import SimpleNamespace
+
+    from zyre.web.pages.films.stray_subtitles import StraySubtitles
+
+    latest = [{"name": f"{number}.mp4", "size": number, "time": 1.5} for number in range(films)]
+    companions = [f"{number}.en.srt" for number in range(films)]
+    strays = StraySubtitles(SimpleNamespace(folder=Path("/films"), latest=latest, companions=companions), folder)
+    strays.update()
+    return strays._owners
+
+
 def inbox(folder, new_guests=list):
     from zyre.web.pages.inbox.accounts import HOST, Accounts
 
@@ -193,6 +205,7 @@ FORMATS = [
     Site(site_name, site_name, (".names/*.name",), is_renewed=True, part="name"),
     Site(private_page, private_page, ("diary.private",), is_renewed=True, part="private"),
     ReadyPage(camera, camera, ("camera.page/camera.secret",), is_renewed=True, part="camera"),
+    ReadyPage(partial(subtitle_owners, films=12), subtitle_owners, ("*.owners",), touched(100), part="films"),
     ReadyPage(partial(inbox, new_guests=guests), inbox, ("inbox.page/accounts.secret",), touched(100), part="inbox"),
     ReadyPage(partial(door, new_guests=guests), door, ("door.page/*.door",), touched(100), part="door"),
     ReadyPage(partial(internet_door, new_guests=guests), internet_door, ("*.guests",), touched(100), part="internet"),

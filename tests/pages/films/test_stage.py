@@ -5,7 +5,7 @@ import pytest
 from tests.pages.content import film, needs_ffmpeg, photo
 from tests.pages.films.content import reads, reopen, srt
 from tests.pages.films.test_keeping import HAS_FALLBACK, switch_off
-from tests.pages.remote import press, unreachable, wait_for_navigation
+from tests.pages.remote import open_on_tv, press, unreachable, wait_for_navigation
 from tests.pages.test_films import VIDEO, plays_after
 from tests.support.nodes import until
 from tests.web.browser import PROJECTOR, timers_held
@@ -69,6 +69,25 @@ def test_a_remote_control_browses_plays_and_returns_to_its_tile(web, browser, tm
     assert unreachable(tv) == []
 
 
+def test_back_from_the_full_screen_returns_to_the_tile(web, browser, tmp_path):
+    (tmp_path / "Sea.mp4").write_bytes(film(tmp_path / "Lake.mp4", 600).read_bytes())
+    tv = open_on_tv(browser, web("films", tmp_path).url)
+    focuses(tv, "[title='Lake.mp4']")
+    wait_for_navigation(tv)
+    press(tv, "ArrowRight")
+    for key in ("Back of Tizen", "Back of webOS"):
+        press(tv, "Enter")
+        plays_after(tv, 0.1)
+        with timers_held(tv):
+            press(tv, "ArrowDown")
+            tv.run("document.querySelector('#full-screen').focus()")
+            press(tv, "Enter")
+            tv.until("document.fullscreenElement")
+        press(tv, key)
+        tv.until("!document.fullscreenElement && !history.state.isPlaying")
+        focuses(tv, "#shelf [title='Sea.mp4']")
+
+
 @pytest.mark.full
 def test_a_laptop_has_its_controls_without_the_computer_and_a_marked_film_leaves_the_row(web, browser, tmp_path):
     film(tmp_path / "Sea.mp4", 300)
@@ -85,6 +104,6 @@ def test_a_laptop_has_its_controls_without_the_computer_and_a_marked_film_leaves
     press(laptop, "Enter")
     plays_after(laptop, 0.1)
     press(laptop, "ArrowRight", "ArrowDown", "ArrowRight", "ArrowRight")
-    focuses(laptop, "#watched")
+    focuses(laptop, "#watched:not([data-settling])")
     press(laptop, "Enter", "Escape")
     laptop.until("document.querySelector('.tile.watched') && document.querySelector('#begun').hidden")

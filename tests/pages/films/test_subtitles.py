@@ -95,7 +95,7 @@ def test_an_unreadable_file_has_a_cause(tmp_path, name, data, cause):
 
 
 def test_webvtt_keeps_its_tags_and_a_less_than_sign():
-    assert as_webvtt(f"WEBVTT\n\n{CUE}I <3 <i>you</i>".encode()).endswith("I &lt;3 <i>you</i>")
+    assert as_webvtt(f"WEBVTT\n\n{CUE}I <3 <i>you</i>".encode()).endswith("I &lt;3 <i>you</i>\n")
 
 
 def test_too_many_cues_and_an_endless_line_are_refused_without_parsing():

@@ -60,7 +60,7 @@ def test_each_conversion_has_the_wanted_sound_and_copies_lose_no_frame(web, gues
 def test_a_choice_keeps_the_place_and_holds_for_the_next_episode(web, browser, tmp_path, has_streams):
     (tmp_path / "Sea.S01E02.mkv").write_bytes(bilingual(tmp_path / "Sea.S01E01.mkv").read_bytes())
     phone = browser.open(url := web("films", tmp_path).url)
-    phone.says("2 films")
+    phone.says("2 episodes")
     phone.run(f"window.sources = [], {VIDEO}.onloadstart = () => sources.push({VIDEO}.src)")
     if not has_streams:
         phone.run(f"{VIDEO}.canPlayType = () => ''")

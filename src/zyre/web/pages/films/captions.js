@@ -7,9 +7,12 @@ import { chooseSubtitles, namesOf, rememberSubtitles, subtitlesOf } from "./trac
 
 const SETTLING = 1500; // ms after a change of film or track in which the browser applies preferences of its own
 
+/** Matches the comment with which webvtt.py names the lines that it could not read. */
+const LEFT_OUT = /^NOTE lines left out: ([\d, ]+)$/m;
+
 /** Returns the direction of most letters. @param {string} subtitles in WebVTT */
 function directionOf(subtitles) {
-  const letters = subtitles.replace(/^WEBVTT|-->.*|<[^<>]*>|\P{L}/gu, "");
+  const letters = subtitles.replace(LEFT_OUT, "").replace(/^WEBVTT|-->.*|<[^<>]*>|\P{L}/gu, "");
   const others = letters.replace(/[\p{sc=Arabic}\p{sc=Hebrew}]/gu, "");
   return 2 * others.length < letters.length ? "rtl" : "ltr";
 }
@@ -42,7 +45,10 @@ export class Captions {
   /** A sentence about subtitles that are late or unreadable, or none. */
   get note() {
     const isLate = this.chosen?.number !== undefined && !this.chosen.text;
-    return this.#problem ? explain(this.#problem) : isLate ? t("reading-subtitles") : "";
+    if (this.#problem) return explain(this.#problem);
+    if (isLate) return t("reading-subtitles");
+    const lines = this.chosen?.number === undefined && LEFT_OUT.exec(this.chosen?.text ?? "")?.[1];
+    return lines ? t("subtitles-left-out", { lines }) : "";
   }
 
   /** @param {string} label */

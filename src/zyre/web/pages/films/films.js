@@ -68,5 +68,7 @@ addEventListener("popstate", () => {
   redraw();
   focusLastTile();
 });
+// While the player fills the screen, no tile can take the focus.
+addEventListener("fullscreenchange", () => player.open || focusLastTile());
 addEventListener("zyre-language", redraw);
 start();

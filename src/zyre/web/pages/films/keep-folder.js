@@ -5,7 +5,7 @@ import { copyOf, failures, forget, isFetching, kept, want } from "./keep.js";
 import { find, format, t } from "./page.js";
 import { promiseOf } from "./reopen.js";
 import { freeSpace } from "./storage.js";
-import { trying, write } from "./zyre-kit.js";
+import { actsOn, trying, write } from "./zyre-kit.js";
 
 /** @typedef {import("./computer.js").Film} Film */
 
@@ -74,6 +74,9 @@ export function drawKeepFolder(shown) {
   find("#keep-all").hidden = !wanted.length;
   find("#stop-all").hidden = !films.some(isFetching);
   write(find("#keep-all"), wanted.length === films.length ? t("keep-all", values) : t("keep-more", values));
+  // "Stop" takes the place of "Keep all", and all three act on other films after a change of the folder.
+  const subject = `${films[0]?.id} ${films.length} ${wanted.length > 0} ${films.some(isFetching)}`;
+  for (const button of ["#keep-all", "#stop-all", "#remove-all"]) actsOn(find(button), subject);
   drawStorage();
   write(find("#space"), spaceText());
   measure();

@@ -1,7 +1,7 @@
 // Arranges films as Plex, Jellyfin and Kodi do, so that no folder costs a step without offering a choice.
 import { copyOf } from "./keep.js";
 import { begunOf, isWatched } from "./progress.js";
-import { fileName, folderOf, isEpisode, isSeason, PART, plainTitle } from "./titles.js";
+import { fileName, folderOf, isEpisode, isOfSeries, isSeason, PART, plainTitle } from "./titles.js";
 
 /** @typedef {import("./computer.js").Film} Film */
 /**
@@ -25,6 +25,14 @@ const isExtra = ({ name }, folder) =>
 function withoutExtras(films, folder) {
   const main = films.filter((film) => !isExtra(film, folder));
   return main.length ? main : films;
+}
+
+/** Returns the films that the label of a folder counts, and how many of them are episodes. The extras of a series are
+ * left out. @param {Film[]} films @param {string} folder */
+export function countedIn(films, folder) {
+  const main = withoutExtras(films, folder);
+  const episodes = main.filter(({ name }) => isOfSeries(name)).length;
+  return { counted: episodes === main.length ? main : films, episodes };
 }
 
 /** Returns the deepest folder that has all the films, apart from extras. @param {Film[]} films @param {string} folder

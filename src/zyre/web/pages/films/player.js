@@ -9,7 +9,7 @@ import { fact, isWatched, setWatched } from "./progress.js";
 import { promiseOf } from "./reopen.js";
 import { titleOf, titleText, titleWithFolders, writeTitle } from "./titles.js";
 import { namesOf, OFF } from "./tracks.js";
-import { trying, write } from "./zyre-kit.js";
+import { actsOn, trying, write } from "./zyre-kit.js";
 
 /** @typedef {import("./computer.js").Film} Film */
 
@@ -21,6 +21,8 @@ export const player = find("#player");
 let playing;
 /** Whether the viewer has marked this film as watched. It then leaves the row of begun films. */
 let isMarked = false;
+/** The number of films that were opened. The buttons ignore the second half of a double tap on a tile. */
+let opened = 0;
 
 function stop() {
   playing?.close();
@@ -34,6 +36,7 @@ export function play(film) {
   stop();
   video.load(); // within the tap, so that Safari lets the film start later
   playing = new Playback(video, film);
+  opened += 1;
   find("#save").download = savedName(film);
   find("#next").hidden = true;
   find("#extras").hidden = !folderWithMore(film, allFilms());
@@ -116,6 +119,8 @@ export function drawPlayer() {
   write(find("#keep span"), copyOf(film) ? t("remove-here") : action);
   find("#keep").dataset.icon = copyOf(film) ? "trash-2" : icon;
   find("#keep").disabled = isBroken && !kept.has(film.id);
+  actsOn(find("#keep"), `${opened} ${find("#keep").dataset.icon}`);
+  actsOn(find("#watched"), opened);
   write(find("#watched span"), isWatched(film) ? t("watched") : t("mark-watched"));
   find("#watched").classList.toggle("watched", isWatched(film));
   find("#save").hidden = !url || Boolean(playing.about?.isWithheld);

@@ -8,15 +8,16 @@ from typing import Any, Final
 
 from starlette.responses import Response
 
-from zyre.support.plain_text import counted
 from zyre.web.files.media.ffmpeg import has_ffmpeg, probe
 from zyre.web.files.media.previews import FILMS, Previews
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.pages.films import conversion
 from zyre.web.pages.films.damage import damage_of
+from zyre.web.pages.films.episodes import count_text
 from zyre.web.pages.films.fingerprint import fingerprint_of
 from zyre.web.pages.films.kept_page import KeptPage
 from zyre.web.pages.films.posters import POSTER_ENDINGS, poster_of, poster_of_folder
+from zyre.web.pages.films.stray_subtitles import StraySubtitles
 from zyre.web.pages.films.subtitles import ENDINGS
 from zyre.web.pages.films.tracks import serve_subtitles, tracks_of
 from zyre.web.pages.other_folders import serve_copies
@@ -78,16 +79,19 @@ def start(page: Page, folder: Path | None = None) -> None:
     whole = conversion.WholeFilms(page.data / "converted", frees_space=True)
     _serve_posters(page, files.folder)
     conversion.serve_streams(page)
-    serve_subtitles(page)
+    strays = StraySubtitles(files, page.data)
+    strays.update()
+    page.every(_SCAN_INTERVAL, strays.update)
+    serve_subtitles(page, strays)
     page.mounts["kept"] = KeptPage()
     page.on_end(whole.close)
-    page.status = lambda: counted(len(files.latest), "film") if files.latest else ""
+    page.status = lambda: count_text([film["name"] for film in files.latest])
     page.obstacle = lambda: _obstacle(files)
     page.every(_SCAN_INTERVAL, lambda: files.look() if _obstacle(files) else None)
 
     @page.call
     def about(guest: Caller, name: str) -> dict[str, Any]:
-        path, tracks = page.file(name), tracks_of(page, name)
+        path, tracks = page.file(name), tracks_of(page, name, strays)
         return {**conversion.format_of(path), "video": probe(path).video, "fingerprint": fingerprint_of(path), **tracks}
 
     @page.call

@@ -1,12 +1,12 @@
 // The shelf: the row of begun films, the open folder and the search. Further tiles are made while people scroll.
 import { computer } from "./computer.js";
 import { drawKeepFolder } from "./keep-folder.js";
-import { homeOf, itemsOf } from "./layout.js";
+import { countedIn, homeOf, itemsOf } from "./layout.js";
 import { allFilms } from "./library.js";
 import { each, find, t } from "./page.js";
 import { play } from "./player.js";
 import { begunOf } from "./progress.js";
-import { drawTile, makeTile } from "./tiles.js";
+import { countText, drawTile, makeTile } from "./tiles.js";
 import { folderOf, hasYear, isEpisode, titleBelow, titleOf, titleWithFolders, writeTitle } from "./titles.js";
 import { write } from "./zyre-kit.js";
 
@@ -91,9 +91,9 @@ function drawBegun(films) {
   find("#begun").hidden = !begun.length;
   drawTiles(find("#begun-films"), begun.map(itemOf), ({ film }) => {
     const home = homeOf(film);
-    const isOfSeries = isEpisode(film.name) || home !== folderOf(film.name);
+    const hasSeries = isEpisode(film.name) || home !== folderOf(film.name);
     const title = hasYear(film.name) ? titleOf(film.name) : titleWithFolders(film.name, folderOf(home));
-    return [title, isOfSeries || hasYear(home) ? home : ""];
+    return [title, hasSeries || hasYear(home) ? home : ""];
   });
 }
 
@@ -122,7 +122,7 @@ export function drawShelf() {
   find("#up").hidden = !folder && !isSearch;
   find("#empty").hidden = !(computer.films || films.length) || items.length > 0;
   writeTitle(find("#place"), heading);
-  write(find("#count"), films.length ? t("films", { count: films.length }) : "");
+  write(find("#count"), films.length ? countText(countedIn(films, "")) : "");
   write(find("#empty"), films.length ? t("no-match") : t("no-films", { command: "zyre web films FOLDER" }));
 }
 

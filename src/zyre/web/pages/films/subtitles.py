@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import re
 import stat
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from pathlib import Path
-from typing import Final
+from pathlib import Path, PurePath, PurePosixPath
+from typing import Final, NamedTuple
 
 from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.names import composed
@@ -19,7 +20,7 @@ from zyre.support.folders.walk import Walk
 from zyre.web.files.media.previews import FILMS
 from zyre.web.pages.films.languages import split_language
 
-__all__ = ["ENDINGS", "UNNAMED", "subtitles_of"]
+__all__ = ["ENDINGS", "UNNAMED", "Namesakes", "Stray", "subtitles_of"]
 
 #: The endings of subtitle files, in order of preference. If several files have the same label, the first keeps it, and
 #: the others get a number appended.
@@ -46,10 +47,51 @@ _TIMES: Final = re.compile(rb"(?:^|[\r\n])[\x80-\xff ]*(?:\{\d+\}\{|\[\d+\]\[|\d
 _HEAD_BYTES: Final = 4096
 
 
-def subtitles_of(film: Path) -> dict[str, Path]:
+class Stray(NamedTuple):
+    """The film of a subtitle file that is not named after it, and the file's label."""
+
+    film: Path
+    label: str
+
+
+class Namesakes:
+    """Finds the film for a subtitle file, without reading the disk. All names are paths within the shared folder."""
+
+    def __init__(self, films: Iterable[str]) -> None:
+        self._films: defaultdict[PurePosixPath, dict[str, str]] = defaultdict(dict)
+        for name in films:
+            path = PurePosixPath(name)
+            self._films[path.parent][_folded(path.stem)] = name
+
+    def film_of(self, name: str) -> tuple[str, str] | None:
+        """Return the film after which a file or its folder is named, and the file's label."""
+        path = PurePosixPath(name)
+        folder, own = path.parent, _folded(path.stem)
+        for films in self._films_near(folder):
+            for stem in (own[:length] for length in range(len(own), 0, -1)):
+                if stem in films and (label := _label(path, stem)):
+                    return films[stem], label
+        if _folded(folder.parent.name) not in _FOLDERS:
+            return None
+        film = self._films[folder.parent.parent].get(_folded(folder.name))
+        return (film, composed(path.stem)) if film else None
+
+    def only_film_near(self, name: str) -> str | None:
+        """Return the film that gets a file of any name, because it is the only one in its folder."""
+        near = self._films_near(PurePosixPath(name).parent)
+        return next((film for films in near if len(films) == 1 for film in films.values()), None)
+
+    def _films_near(self, folder: PurePosixPath) -> list[dict[str, str]]:
+        return [self._films[folder], self._films[folder.parent] if _folded(folder.name) in _FOLDERS else {}]
+
+
+def subtitles_of(film: Path, strays: Mapping[Path, Stray] | None = None) -> dict[str, Path]:
     """Return the film's subtitle files by their labels. For example, Film.en.srt beside Film.mp4 has the label "en"."""
+    strays = strays or {}
+    candidates = [(label, path) for label, path in _candidates(film) if path not in strays]
+    candidates += [(one.label, path) for path, one in strays.items() if one.film == film and _is_plain_file(path)]
     found: dict[str, Path] = {}
-    for label, path in sorted(_candidates(film), key=lambda pair: ENDINGS.index(pair[1].suffix.lower())):
+    for label, path in sorted(candidates, key=lambda pair: ENDINGS.index(pair[1].suffix.lower())):
         if path.suffix.lower() != ".txt" or _has_times(path):
             unique, number = label, 1
             while unique in found:
@@ -73,7 +115,7 @@ def _candidates(film: Path) -> Iterator[tuple[str, Path]]:
         yield from ((composed(path.stem), path) for path in _files(own, ENDINGS))
 
 
-def _label(path: Path, stem: str) -> str:
+def _label(path: PurePath, stem: str) -> str:
     """Return the words behind the film's name in a file's name. Empty if the file is not named after the film."""
     name = composed(path.stem)
     if _folded(name[: len(stem)]) != stem:
@@ -101,6 +143,10 @@ def _folders(folder: Path, names: tuple[str, ...]) -> list[Path]:
     with suppress(OSError):
         return [folder / name for name, about in walk if stat.S_ISDIR(about.st_mode)]
     return []
+
+
+def _is_plain_file(path: Path) -> bool:
+    return path.is_file(follow_symlinks=False)
 
 
 def _has_times(path: Path) -> bool:

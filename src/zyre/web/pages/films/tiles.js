@@ -1,6 +1,7 @@
 // The tile of a film or folder: its poster, its title and its state.
 import { address } from "./computer.js";
 import { copyOf, kept, keptText } from "./keep.js";
+import { countedIn } from "./layout.js";
 import { make, t } from "./page.js";
 import { isBegun, isWatched, placeOf } from "./progress.js";
 import { fileName, writeTitle } from "./titles.js";
@@ -44,13 +45,27 @@ function drawPoster(picture, addresses) {
   if (src && picture.getAttribute("src") !== src) picture.src = src;
 }
 
+/** Returns "3 films", "4 episodes", or both. @param {{counted: Film[], episodes: number}} content */
+export function countText({ counted, episodes }) {
+  const texts = {
+    films: t("films", { count: counted.length - episodes }),
+    episodes: t("episodes", { count: episodes }),
+  };
+  if (!episodes) return texts.films;
+  return episodes === counted.length ? texts.episodes : t("films-episodes", texts);
+}
+
 /** Returns the lines below a title. @param {Item} item */
-function notesOf({ film, inside = [], isFolder }) {
+function notesOf({ id, film, inside = [], isFolder }) {
   if (isFolder) {
-    const watched = inside.filter(isWatched).length;
+    const content = countedIn(inside, id);
+    const watched = content.counted.filter(isWatched).length;
     const copies = inside.filter(copyOf).length;
-    const films = t("films", { count: inside.length });
-    return [watched ? t("films-watched", { films, watched }) : films, copies && t("kept-count", { kept: copies })];
+    const all = countText(content);
+    const progress = content.episodes
+      ? t("episodes-watched", { episodes: all, watched })
+      : t("films-watched", { films: all, watched });
+    return [watched ? progress : all, copies && t("kept-count", { kept: copies })];
   }
   const place = isBegun(film) && t("go-on", { time: clockText(placeOf(film).second) });
   return [place || (isWatched(film) && t("watched")), keptText(film)];

@@ -19,6 +19,8 @@ const RECORDING =
 const WHATSAPP = /^WhatsApp Video (\d{4})-(0[1-9]|1[0-2])-(\d\d) \S+ (\d\d)\.(\d\d)\.(\d\d)$/;
 const MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
 const SEASON = /^(season|series|staffel|saison|temporada|s)[ ._]?(\d+)$/i;
+/** An episode without a season. episodes.py counts episodes by the same rules. */
+const NUMBERED = /(?:^|[ ([-])(?:episode|episodio|episódio|épisode|folge|ep|e) ?\d{1,4}(?![a-z\d])/i;
 export const PART = /\b(?:cd|dvd|dis[ck]|part|pt) ?(\d)\b/i;
 /** The words by which the versions of one film differ. */
 const VERSION =
@@ -179,6 +181,12 @@ export function namesakesOf(path) {
 export const isEpisode = (path) => EPISODE.test(withSpaces(stemOf(path)));
 /** @param {string} path */
 export const isSeason = (path) => SEASON.test(nameOf(path));
+/** Whether a film is part of a series. A title with a year, such as "Saga Episode 1 (1999)", is a film of its own.
+ * @param {string} path */
+export function isOfSeries(path) {
+  const name = withSpaces(stemOf(path));
+  return isEpisode(path) || isSeason(folderOf(path)) || (NUMBERED.test(name) && !/\b(19|20)\d\d\b/.test(name));
+}
 /** @param {string} path */
 export const hasYear = (path) => YEAR.test(titleOf(path));
 

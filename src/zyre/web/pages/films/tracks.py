@@ -7,17 +7,19 @@ in one of the browser's languages, if possible in its script and for its region;
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterator
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 from typing import Any
 
 from zyre.web.files.media.ffmpeg import Track, probe
 from zyre.web.files.media.reading import Unreadable, read_apart
 from zyre.web.pages.films.inner_subtitles import InnerSubtitles, check_track
 from zyre.web.pages.films.languages import split_language
+from zyre.web.pages.films.stray_subtitles import StraySubtitles
 from zyre.web.pages.films.subtitles import UNNAMED, subtitles_of
-from zyre.web.pages.films.webvtt import check_file, read_subtitles
+from zyre.web.pages.films.webvtt import check_file, lines_left_out, read_subtitles
 from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["serve_subtitles", "tracks_of"]
@@ -25,11 +27,11 @@ __all__ = ["serve_subtitles", "tracks_of"]
 _GONE = "These subtitles are not there any more."
 
 
-def tracks_of(page: Page, name: str) -> dict[str, Any]:
+def tracks_of(page: Page, name: str, strays: StraySubtitles) -> dict[str, Any]:
     """Return the tracks of a film; see ``About`` in tracks.js. Raises Refusal."""
     film = page.file(name)
     media = probe(film)
-    files = subtitles_of(film)
+    files = subtitles_of(film, strays.update())
     return {
         "sounds": [_described(track) for track in media.sounds],
         "defaultSound": media.default_sound,
@@ -69,14 +71,15 @@ def _inner_tracks(page: Page, name: str, tracks: tuple[Track, ...]) -> Iterator[
 
 
 def _file_name(page: Page, name: str, path: Path) -> str:
-    return str(PurePosixPath(name).parent / path.relative_to(page.file(name).parent).as_posix())
+    # The file of a moved film may lie in any other folder.
+    return Path(os.path.normpath(Path(name).parent / path.relative_to(page.file(name).parent, walk_up=True))).as_posix()
 
 
 def _track_name(name: str, number: int) -> str:
     return f"Subtitle track {number + 1} of {name}"
 
 
-def serve_subtitles(page: Page) -> None:
+def serve_subtitles(page: Page, strays: StraySubtitles) -> None:
     """Give a page the calls that return subtitles as WebVTT."""
     inner = InnerSubtitles(page.data / "subtitles")
     page.on_end(inner.close)
@@ -84,14 +87,16 @@ def serve_subtitles(page: Page) -> None:
     @page.call
     def subtitles(guest: Caller, name: str, label: str) -> str:
         film = page.file(name)
-        if (path := subtitles_of(film).get(label)) is None:
+        if (path := subtitles_of(film, strays.update()).get(label)) is None:
             raise Refusal(_GONE, code="subtitles-gone")
-        language = split_language(label)[0]
+        language, file = split_language(label)[0], _file_name(page, name, path)
         try:
-            return read_apart(read_subtitles, path.absolute(), language, probe(film).frame_rate)
+            text = read_apart(read_subtitles, path.absolute(), language, probe(film).frame_rate)
         except Unreadable as cause:
-            file = _file_name(page, name, path)
             raise Refusal(page.unreadable(file, cause), code="unreadable", name=file, cause=str(cause)) from None
+        if lines := lines_left_out(text):
+            page.unreadable(f"A part of {file}", f"the times are missing or wrong in line {lines}")
+        return text
 
     @page.call
     def inner_subtitles(guest: Caller, name: str, number: int) -> str | None:

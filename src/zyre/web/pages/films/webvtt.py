@@ -3,6 +3,8 @@
 The input formats are SRT, WebVTT, ASS, SSA, SAMI (its first language), TTML, SubViewer, MicroDVD, MPL2 and TMPlayer. We
 detect the format from the content, and ignore the file's ending. If times are given as frame numbers, we use the frame
 rate in the file's first line, or else the frame rate of the film.
+
+If cues are left out because of their times, the result ends with a comment that names their lines.
 """
 
 from __future__ import annotations
@@ -13,16 +15,18 @@ from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
+from xml.etree.ElementTree import ParseError
 
 from zyre.support.disk.user_files import open_user_file, read_user_file
 from zyre.web.files.media.encodings import decode_any, encodings_of
 from zyre.web.files.media.place_removal.text import has_coordinates
 from zyre.web.files.media.reading import Unreadable
+from zyre.web.pages.films.cue_times import Cue, has_cue, read_cues, repair_lines, timestamp
 
 if TYPE_CHECKING:
     from pysubs2 import SSAEvent, SSAFile
 
-__all__ = ["MAX_SUBTITLE_BYTES", "PICTURES", "as_webvtt", "check_file", "read_subtitles"]
+__all__ = ["MAX_SUBTITLE_BYTES", "PICTURES", "as_webvtt", "check_file", "lines_left_out", "read_subtitles"]
 
 #: Size limit of a file in bytes. A film has about 100 kB of text; styled subtitles with fonts have several MB.
 MAX_SUBTITLE_BYTES: Final = 16 << 20
@@ -30,6 +34,9 @@ MAX_SUBTITLE_BYTES: Final = 16 << 20
 _MAX_TEXT_CHARS: Final = 4 << 20
 #: Maximum number of cues in an SRT or WebVTT file. It is thirty times as many as a long film has.
 _MAX_CUES: Final = 100_000
+#: Begins the comment with the numbers of unreadable lines, which captions.js shows, and their maximum count.
+_LEFT_OUT: Final = "NOTE lines left out: "
+_MAX_NAMED_LINES: Final = 10
 _TOO_MUCH: Final = "it has too much text for subtitles"
 PICTURES: Final = "these subtitles are pictures ({}), which browsers do not show"
 #: The frame rate that we assume for subtitles with frame numbers, if neither their file nor ffprobe gives one.
@@ -40,22 +47,18 @@ _MAX_OPEN_CUE_MS: Final = 7000
 #: A pattern that identifies each format, by the format's name in pysubs2. We detect the format ourselves, because
 #: pysubs2 gives up if a file matches two formats.
 _FORMATS: Final = {
-    "vtt": r"\AWEBVTT(?s:.*?)\d\d\.\d{3}[ \t]+-->",
+    "vtt": r"\A\s*WEBVTT(?s:.*?)\d\d\.\d{3}[ \t]+-->",
     "ssa": r"^\[V4 Styles\]",
-    "ass": r"^\[Events\]",
+    "ass": r"^ *\[Events\]",
     "sami": r"<sync\s",
     "ttml": r"www\.w3\.org/(ns/ttml|2006/\d\d/ttaf1)",
-    "microdvd": r"^ *\{\d+\} *\{\d*\}",
-    "mpl2": r"^\[\d+\]\[\d*\]",
+    "microdvd": r"^ *\{ *\d+ *\} *\{ *\d* *\}",
+    "mpl2": r"^ *\[ *\d+ *\] *\[ *\d* *\]",
     "srt": r"\d:\d\d?:\d\d?([,.:]\d+)?( *-+> *|,)\d+:\d|^\d\d:\d\d[,.]\d+ *-->",
     "tmp": r"^\d\d?:\d\d:\d\d[:=]",
 }
 #: The markup for colours, fonts and voices, which we remove. Any other words in angle brackets are kept as text.
 _DECORATION: Final = re.compile(r"</?(font|span|c|v|p|lang|ruby|rt)([ .][^<>]*)?>|\{[a-z]:[^{}]*\}", re.IGNORECASE)
-#: Matches the timing line of an SRT cue. The cue's number may precede the times, and a screen position may follow them.
-_SRT_TIMES: Final = re.compile(
-    r"\W*+(\d+\s+)?\d+:\d+:\d+[.,]\d+(\s*-+>\W*\d+:\d+:\d|[^\w\n]+\d+:\d+:\d+[.,]\d+\s*($|\w+:\S))"
-)
 #: The formats in which words in braces are comments. In all other formats, such words are text, and we must escape the
 #: brace to keep pysubs2 from dropping them.
 _WITH_COMMENTS: Final = ("ssa", "ass")
@@ -94,19 +97,55 @@ def _tells_place(cue: str) -> bool:
 
 def as_webvtt(data: bytes, language: str = "", frame_rate: float = 0.0) -> str:
     """Return subtitles of any format as WebVTT. ``language`` helps to guess the encoding. Raises Unreadable."""
-    text = re.sub(r"\r*\n|\r", "\n", decode_any(data, encodings_of(language))).replace("\ufeff", "").lstrip()
+    text = re.sub(r"\r*\n|\r", "\n", decode_any(data, encodings_of(language))).replace("\ufeff", "")
     # Check the limits first, because the parser is slow.
     if text.count("-->") > _MAX_CUES or max(map(len, text.split("\n"))) > _MAX_TEXT_CHARS:
         raise Unreadable(_TOO_MUCH)
+    kind = _format_of(text)
+    if kind in ("vtt", "srt"):
+        cues, left_out = read_cues(text)
+        result = _plain_webvtt(text, cues) if kind == "vtt" else _converted(_plain_srt(cues), kind, frame_rate)
+    else:
+        text, left_out = repair_lines(text, kind)
+        result = _converted(text, kind, frame_rate)
+    if "-->" not in result:
+        raise Unreadable("it has no line with times and a text")
+    return f"{result}\n{_LEFT_OUT}{', '.join(map(str, left_out[:_MAX_NAMED_LINES]))}\n" if left_out else result
+
+
+def lines_left_out(webvtt: str) -> str:
+    """Return the numbers of the lines that ``as_webvtt`` could not read, such as "6, 14", or ""."""
+    found = re.search(rf"\n\n{_LEFT_OUT}([\d, ]+)\n\Z", webvtt)
+    return found[1] if found else ""
+
+
+def _format_of(text: str) -> str:
     kind = next((name for name, mark in _FORMATS.items() if re.search(mark, text, re.IGNORECASE | re.MULTILINE)), "")
+    if kind in ("", "tmp") and has_cue(text):  # no line has the usual form of SRT
+        return "srt"
     if not kind:
         raise Unreadable("it has no subtitles in a known format")
-    if kind == "vtt":
-        # WebVTT is not parsed, so that it keeps its cue positions. We only escape each "<" that opens no tag, because
-        # browsers would drop the text after it.
-        return re.sub(r"<(?![/\w][^<>\n]*>)", "&lt;", text)
+    return kind
+
+
+def _plain_webvtt(text: str, cues: list[Cue]) -> str:
+    """Return the cues of a WebVTT file with their positions and markup, which pysubs2 would drop."""
+    styles = re.findall(r"(?m)^(?:STYLE|REGION)\b.*\n(?:.+\n)*", text.partition("-->")[0].rpartition("\n\n")[0] + "\n")
+    blocks = ["WEBVTT\n", *styles]
+    for cue in (cue for cue in cues if cue.lines):
+        times = f"{timestamp(cue.start)} --> {timestamp(cue.end)} {cue.settings}".rstrip()
+        # Browsers would drop the text after a "<" that opens no tag, and after an arrow.
+        words = re.sub(r"<(?![/\w][^<>\n]*>)", "&lt;", "\n".join(cue.lines)).replace("-->", "--&gt;")
+        blocks.append(f"{times}\n{words}\n")
+    return "\n".join(blocks)
+
+
+def _converted(text: str, kind: str, frame_rate: float) -> str:
     try:
-        subtitles = _parse(text, kind, frame_rate or _CINEMA_RATE)
+        subtitles = _parse(text.lstrip(), kind, frame_rate or _CINEMA_RATE)
+    except ParseError as error:
+        line = error.position[0] + text.removesuffix(text.lstrip()).count("\n")
+        raise Unreadable(f"it is damaged in line {line}") from None
     except ValueError, LookupError, SyntaxError, ArithmeticError, NotImplementedError:
         raise Unreadable("it is damaged") from None
     if kind not in _WITH_COMMENTS:
@@ -115,8 +154,6 @@ def as_webvtt(data: bytes, language: str = "", frame_rate: float = 0.0) -> str:
     events = [event for event in sorted(subtitles) if event.end > max(0, event.start) and not event.is_comment]
     # Drop duplicate cues: styled subtitles repeat a line in several layers.
     cues = dict.fromkeys(filter(None, (_cue(event, subtitles) for event in events)))
-    if not cues:
-        raise Unreadable("it has no line with times and a text")
     return "\n".join(["WEBVTT\n", *cues])
 
 
@@ -126,14 +163,12 @@ def _parse(text: str, kind: str, frame_rate: float) -> SSAFile:
 
     if kind in ("microdvd", "mpl2"):
         text = _with_ends(text, frame_rate if kind == "microdvd" else 10)
-    if kind == "tmp":
-        text = re.sub(r"(?m)^(\d\d?:\d\d:\d\d)=", r"\1:", text)
     if kind == "microdvd":
         text = re.sub(r"\A\{[01]\}\{[01]\} *(\d\d)[.,]?(\d*) *\n", r"{1}{1}\1.\2\n", text)
         # Try without the film's frame rate first, because a rate in the file's first line takes precedence.
         with suppress(UnknownFPSError):
             return SSAFile.from_string(text, kind)
-    prepare = {"srt": _plain_srt, "sami": _first_sami_language, "ttml": _ttml_in_seconds}.get(kind, str)
+    prepare = {"sami": _first_sami_language, "ttml": _ttml_in_seconds}.get(kind, str)
     subtitles = SSAFile.from_string(prepare(text), kind, fps=frame_rate, keep_unknown_html_tags=True)
     if kind in ("sami", "tmp"):
         # In these formats, a line stays on screen until the next one. pysubs2 instead guesses a short duration from the
@@ -154,18 +189,17 @@ def _with_ends(text: str, per_second: float) -> str:
     return re.sub(r"(?m)^[\[{](\d+)[\]}][\[{](?=[\]}].*(?:\n+[\[{](\d+))?)", ended, text)
 
 
-def _plain_srt(text: str) -> str:
-    """Rewrite SubViewer, and the dialects of SRT that pysubs2 cannot parse, as standard SRT."""
-    text = re.sub(r"(?m)(^|--> *)(?=\d\d:\d\d[,.]\d{3}\b)", r"\g<1>00:", text)  # times without hours
-    time = r"(\d+:\d\d?:\d\d?)(?:[,.:](\d+))?"
-    text = re.sub(rf"(?m)^ *{time} *-+> *{time}", lambda at: f"{at[1]},{at[2] or 0} --> {at[3]},{at[4] or 0}", text)
-    text = re.sub(r"(?i)\[br\]|<br */?>", "\n", _DECORATION.sub("", text))
-    text = re.sub(r"</?[IBU]>", lambda tag: tag[0].lower(), text)
-    # pysubs2 begins a new cue at any line that contains two times, so escape the colons in all other lines.
-    text = "\n".join(line if _SRT_TIMES.match(line) else line.replace(":", "&#58;") for line in text.split("\n"))
+def _plain_srt(cues: list[Cue]) -> str:
+    """Return cues as standard SRT, from which pysubs2 reads their markup."""
+    text = ""
+    for number, cue in enumerate(cues, 1):
+        words = re.sub(r"(?i)\[br\]|<br */?>", "\n", _DECORATION.sub("", "\n".join(cue.lines)))
+        # pysubs2 begins a new cue at any line that contains two times, so escape the colons.
+        words = re.sub(r"</?[IBU]>", lambda tag: tag[0].lower(), words).replace(":", "&#58;")
+        text += f"{number}\n{timestamp(cue.start, ',')} --> {timestamp(cue.end, ',')}\n{words}\n\n"
     # If the last subtitle ends with a number, pysubs2 would take that for the number of a further cue. So append a
     # placeholder number.
-    return f"{text}\n\n0"
+    return f"{text}0"
 
 
 def _first_sami_language(text: str) -> str:
@@ -176,12 +210,13 @@ def _first_sami_language(text: str) -> str:
 
 
 def _ttml_in_seconds(text: str) -> str:
-    """Rewrite the parts of TTML that pysubs2 does not understand: times in ticks or frames, the attribute ``dur``, and
-    the namespace of DFXP."""
+    """Rewrite the parts of TTML that pysubs2 does not understand: times in ticks or frames, the attribute ``dur``, the
+    namespace of DFXP, and habits from HTML."""
     rates = {name: int(value) for name, value in re.findall(r'(tick|frame)Rate="(\d+)"', text)}
     per_second = {"t": rates.get("tick", 1), "f": rates.get("frame", 30)}
     text = re.sub(r'="(\d+)([tf])"', lambda at: f'="{int(at[1]) / per_second[at[2]]:.3f}s"', text)
     text = re.sub(r'(="\d+:\d\d:\d\d):(\d+)"', lambda at: f'{at[1]}.{1000 * int(at[2]) // per_second["f"]:03}"', text)
+    text = re.sub(r"&(?!#?\w+;)", "&amp;", text).replace("&nbsp;", " ").replace("<br>", "<br/>")
     text = re.sub(r"""\sdur=(?=["'])""", " duration=", text)
     return re.sub(r"2006/\d\d/ttaf1", "ns/ttml", text)
 
@@ -191,7 +226,6 @@ def _cue(event: SSAEvent, subtitles: SSAFile) -> str:
     of pysubs2, because it does not escape "<" and "&"."""
     from pysubs2 import SSAStyle
     from pysubs2.formats.substation import parse_tags
-    from pysubs2.formats.webvtt import WebVTTFormat
 
     text = ""
     for part, style in parse_tags(event.text, subtitles.styles.get(event.style, SSAStyle()), subtitles.styles):
@@ -199,6 +233,6 @@ def _cue(event: SSAEvent, subtitles: SSAFile) -> str:
         words = "" if style.drawing else html.escape(plain, quote=False).replace(r"\h", " ")
         text += f"<i>{words}</i>" if style.italic and words.strip() else words
     lines = [line.strip() for line in re.split(r"\\[Nn]|[\r\n]", text) if line.strip()]
-    times = " --> ".join(map(WebVTTFormat.ms_to_timestamp, (event.start, event.end)))
+    times = " --> ".join(timestamp(max(0, ms)) for ms in (event.start, event.end))
     place = " line:0" if re.search(r"\\an[789]", event.text) else ""
     return "\n".join([times + place, *lines, ""]) if lines else ""
