@@ -18,7 +18,8 @@ from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from tests.web.http_client import LOCAL, unlock
 from zyre.cli import READY_PAGES, cli
-from zyre.web.pages.home.tiles import HEADINGS
+from zyre.web.pages.home.tiles import _HINTS_IF_ENCRYPTED, HEADINGS
+from zyre.web.site.app import PAGES
 
 MANUAL = Path(__file__).parents[3] / "docs/guides/web/add-a-program.md"
 PROGRAM = """
@@ -57,15 +58,33 @@ def test_tiles_are_grouped_and_name_an_obstacle_while_it_lasts(web, browser, tmp
     host = web("--add", folder, "--only", "chat,game,vote")
     phone = browser.open(host.url)
     phone.says("The <b>bell is off.")
-    assert phone.run(GROUPS) == {
-        "From your host": ["Bell"],
-        "Watch, listen and play": ["Game"],
-        "Discuss and decide": ["Vote", "Chat"],
-    }
+    assert list(phone.run(GROUPS).items()) == [
+        ("Watch, listen and play", ["Game"]),
+        ("Discuss and decide", ["Vote", "Chat"]),
+        ("Not ready", ["Bell"]),
+    ]
     assert host.record("obstacle")["remedy"] == "Plug it in."
     (folder / "plug").touch()
     phone.says("Call all")
     assert "Not ready" not in phone.text()
+    assert next(iter(phone.run(GROUPS))) == "From your host"
+
+
+@pytest.mark.slow
+def test_only_pages_that_do_not_work_have_an_obstacle(web, guest, monkeypatch):
+    monkeypatch.setenv("SDL_AUDIODRIVER", "missing")
+    mia = guest(web().url)
+
+    def tiles_with(field):
+        return {tile["name"] for tile in mia.call("tiles") if tile[field]}
+
+    until(lambda: tiles_with("hint") == {"door", "music"})
+    assert tiles_with("obstacle") == {"films", "camera"}
+
+
+def test_the_pages_still_have_the_sentences_of_the_hints():
+    code = "".join(path.read_text("utf-8") for path in PAGES.glob("*/*.py") if path.parent.name != "home")
+    assert [hint for hint in _HINTS_IF_ENCRYPTED if hint not in code] == []
 
 
 @pytest.mark.slow

@@ -12,6 +12,7 @@ import { addKeyOnClick, borrowTexts, isStage, realHash, showCodes, sleep, stage,
  * @property {string} [heading] Tiles that an earlier version has stored have none.
  * @property {"zyre" | "host"} [author]
  * @property {string} [obstacle] The reason why the page cannot do its job.
+ * @property {string} [hint] A limit of a page that works.
  */
 
 const STORED_TILES = "zyre-tiles";
@@ -70,6 +71,7 @@ function inOwnLanguage(tile) {
     about: explain(tile.about),
     status: parts.map(explain).join(t("comma")),
     obstacle: obstacleOf(tile),
+    hint: explain(tile.hint),
   };
 }
 
@@ -102,18 +104,20 @@ function drawIcon(item, { name, icon, author }) {
  * @param {Tile} tile
  */
 function updateTile(item, tile) {
-  const { name, title, about, status, obstacle } = tile;
+  const { name, title, about, status, obstacle, hint } = tile;
   drawIcon(item, tile);
   item.querySelector("a")?.setAttribute("href", `${encodeURIComponent(name)}/${location.hash}`);
   write(item.querySelector("b"), title);
   item.classList.toggle("hindered", Boolean(obstacle));
-  write(item.querySelector("small"), obstacle ? t("not-ready") : status);
-  write(item.querySelector("span"), obstacle || about);
+  write(item.querySelector("small"), obstacle ? "" : status);
+  write(item.querySelector("span"), obstacle || hint || about);
 }
 
 /** @param {Tile[]} tiles */
 function draw(tiles) {
-  const items = tiles.map((tile) => ({ heading: "Pages", ...inOwnLanguage(tile), id: tile.name }));
+  const all = tiles.map((tile) => ({ heading: "Pages", ...inOwnLanguage(tile), id: tile.name }));
+  const hindered = all.filter(({ obstacle }) => obstacle).map((item) => ({ ...item, heading: t("not-ready") }));
+  const items = [...all.filter(({ obstacle }) => !obstacle), ...hindered];
   drawn = tiles;
   find("#room").classList.toggle("few", tiles.length <= FEW_TILES);
   each(
@@ -147,7 +151,7 @@ async function update(room) {
   draw(tiles);
   clearTimeout(expiry);
   expiry = window.setTimeout(() => draw(tiles.map((tile) => ({ ...tile, status: "" }))), end - Date.now());
-  remembered(STORED_TILES, JSON.stringify(tiles.map((tile) => ({ ...tile, status: "", obstacle: "" }))));
+  remembered(STORED_TILES, JSON.stringify(tiles.map((tile) => ({ ...tile, status: "", obstacle: "", hint: "" }))));
 }
 
 /** @param {import("./zyre.js").Room} room */

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from zyre.web.pages.home.tiles import tile_of
+from zyre.web.pages.home.tiles import state_of, tile_of
 from zyre.web.site.page import Caller, Page
 
 __all__ = ["start"]
@@ -20,8 +20,7 @@ def start(page: Page, pages: Sequence[Page]) -> None:
 
     def update() -> None:
         for other, tile in shown.items():
-            obstacle = other.obstacle()
-            shown[other] = tile | {"status": str(other.status()), "obstacle": obstacle.sentence if obstacle else ""}
+            shown[other] = tile | state_of(other)
 
     @page.call
     def tiles(guest: Caller) -> list[dict[str, str]]:

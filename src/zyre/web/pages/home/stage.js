@@ -18,7 +18,7 @@ function returnTo(path) {
   const observer = new MutationObserver(() => {
     observer.disconnect();
     const link = [...tiles.querySelectorAll("a")].find(({ pathname }) => pathname === path);
-    if (!link || document.activeElement !== document.body) return;
+    if (!link) return;
     root.classList.add("zyre-remote");
     link.focus();
   });

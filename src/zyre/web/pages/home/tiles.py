@@ -11,7 +11,7 @@ from zyre.web.site.app import PAGES
 from zyre.web.site.page import Page
 from zyre.web.site.page_loading import first_file
 
-__all__ = ["HEADINGS", "tile_of"]
+__all__ = ["HEADINGS", "state_of", "tile_of"]
 
 #: The headings of the home page, each with the built-in pages that are listed under it.
 HEADINGS: Final = {
@@ -21,6 +21,14 @@ HEADINGS: Final = {
     "Look after the house": ("camera", "door", "map"),
 }
 _OF_OWN_PAGES: Final = "From your host"
+#: The obstacles with which a page still works for its guests. Their tiles show them as hints.
+_HINTS: Final = (
+    "It opens nothing, and only lists guests.",
+    "A song waits for a loudspeaker.",
+    'No loudspeaker yet: tap "Play here" on a phone or TV.',
+)
+#: The same for an encrypted site, on which a phone can be the camera.
+_HINTS_IF_ENCRYPTED: Final = (*_HINTS, "No camera yet.")
 
 
 class _Head(HTMLParser):
@@ -58,3 +66,10 @@ def tile_of(page: Page) -> dict[str, str]:
         "heading": heading,
         "author": "zyre" if page.source.parent == PAGES else "host",
     }
+
+
+def state_of(page: Page) -> dict[str, str]:
+    """Return the texts of a tile that change: the ``status``, and either an ``obstacle`` or a ``hint``."""
+    sentence = obstacle.sentence if (obstacle := page.obstacle()) else ""
+    is_hint = sentence in (_HINTS_IF_ENCRYPTED if page.surroundings.is_encrypted else _HINTS)
+    return {"status": str(page.status()), "obstacle": "" if is_hint else sentence, "hint": sentence if is_hint else ""}
