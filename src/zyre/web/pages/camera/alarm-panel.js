@@ -1,7 +1,7 @@
 // The controls of the alarm, and the sentences that say whether it can warn.
 import { obeysSilentSwitch, seconds } from "./device.js";
 import { each, find, make, remembered, t } from "./page.js";
-import { write } from "./zyre-kit.js";
+import { actsOn, write } from "./zyre-kit.js";
 
 /** @typedef {import("./monitor.js").Monitor} Monitor */
 
@@ -42,6 +42,7 @@ function drawAlarm({ cause }) {
   document.body.classList.toggle("rings", Boolean(cause));
   write(find("#cause"), cause ? t(`alarm-${cause}`) : "");
   write(find("title"), cause ? t(`alarm-${cause}`) : t("title"));
+  actsOn(find("#stop"), Boolean(cause)); // a tap that was meant for the picture must not end an unheard alarm
   if (!begins) return;
   find("dialog[open]")?.close(); // the list of languages would cover the alarm and its button
   find("#stop").focus(); // also scrolls to it
@@ -69,6 +70,8 @@ export function drawPanel(monitor) {
   write(find("#live"), canSound ? t("live") : t(isArmed ? "live-blocked" : "live-off"));
   write(find("#sound"), isListening ? t("sound-off") : t("sound-on"));
   write(find("#arm"), isArmed ? t("alarm-off") : t("alarm-only"));
+  actsOn(find("#arm"), isArmed); // a double tap must not leave the alarm off
+  actsOn(find("#sound"), isListening);
   find("#sound").classList.toggle("main", !isArmed);
 }
 

@@ -58,7 +58,7 @@ export class Monitor {
     this.#speaker?.close();
     this.#speaker = undefined;
     this.isListening = false;
-    this.history = new History();
+    this.history.pause(Date.now());
     this.awake.stop();
     attempt(() => sessionStorage.removeItem(ARMED));
   }

@@ -6,7 +6,7 @@ import { TIMEOUT } from "./pieces.js";
 import { openCamera, record } from "./recorder.js";
 import { Awake } from "./zyre-awake.js";
 import { countAsPerson } from "./zyre-devices.js";
-import { sleep, toast, write } from "./zyre-kit.js";
+import { actsOn, sleep, toast, write } from "./zyre-kit.js";
 
 /** Seconds for which the picture is shown after a tap, for aiming. */
 const AIMING = 15;
@@ -106,6 +106,7 @@ export class Sender {
     document.body.classList.toggle("sends", this.isOn);
     document.body.classList.toggle("aims", this.isAiming);
     write(find("#send"), this.#run ? t("stop-camera") : t("be-camera"));
+    actsOn(find("#send"), `${Boolean(this.#run)} ${this.isOn && this.isAiming}`); // a tap to aim shows this button
     const lines = [
       isLive ? t(viewers ? "sends-watched" : "sends-unwatched", { count: viewers }) : t("sends-nothing"),
       this.isAiming ? t("plug-in") : t("tap-to-aim"),
