@@ -45,12 +45,16 @@ def test_turns_rights_and_the_trash_survive_a_crash_and_no_tap_hits_another_song
     web("music", "--silent", "--http", host.http)
     for phone in (mia, ben):
         phone.until("document.querySelector('.notice').hidden")
+    with timers_held(mia):
+        mia.tap("Remove D")
+        double_tap(mia, ".toast button", f"{TITLES} === 'BYD'")
     mia.tap("Remove D")
     mia.tap("Removed and skipped songs")
     mia.tap("Put back: C")
     ben.until(f"{TITLES} === 'BYC'")
     assert len(trash.files()) == 2
     mia.tap("Close")
+    mia.until("!document.querySelector('.toast')")  # its "Undo" would cover a row
 
     ben.tap("Skip")
     mia.says("1 of 2 votes")

@@ -6,6 +6,7 @@ from tests.pages import party
 from tests.pages.content import needs_ffmpeg
 from tests.pages.host import below
 from tests.pages.remote import BACK_OF_TVS, open_on_tv, press, wait_for_navigation
+from tests.pages.stage.test_stage import STAGES
 from tests.web.browser import HOLD_TIMERS
 from zyre.cli import READY_PAGES
 
@@ -47,12 +48,14 @@ def test_each_page_begins_on_a_harmless_control_and_back_leaves_it(host, browser
     backs = list(BACK_OF_TVS)
     for number, name in enumerate(("", *READY_PAGES)):
         tv = open_on_tv(browser, below(host.host_url, name) if name else host.host_url, HOLD_TIMERS)
-        tv.until("document.querySelector('#name, #room:not([hidden])')")
-        if tv.run("!!document.querySelector('#name')"):
+        tv.until("document.querySelector('.welcome, #room:not([hidden])')")
+        if tv.run("!!document.querySelector('.welcome')"):
             shows_focus(tv, "#name")
             tv.go("about:blank")
             continue
         wait_for_navigation(tv)
+        if name in STAGES:
+            tv.until("document.querySelector('.zyre-stage aside img')")
         if name in FIRST_FOCUS:
             shows_focus(tv, FIRST_FOCUS[name])
         else:

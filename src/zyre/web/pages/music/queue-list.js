@@ -86,6 +86,8 @@ export class QueueList {
   /** @param {Song} song */
   async #remove({ id, title }) {
     const undo = trying(() => this.#party.restore(id));
-    if (await this.#party.remove(id)) toast(t("removed", { title }), t("undo"), undo);
+    if (!(await this.#party.remove(id))) return;
+    toast(t("removed", { title }), t("undo"), undo);
+    actsOn(find(".toast button"), id); // the second half of a double tap would remove the song that lies below it
   }
 }
