@@ -205,7 +205,7 @@ FORMATS = [
     Site(site_name, site_name, (".names/*.name",), is_renewed=True, part="name"),
     Site(private_page, private_page, ("diary.private",), is_renewed=True, part="private"),
     ReadyPage(camera, camera, ("camera.page/camera.secret",), is_renewed=True, part="camera"),
-    ReadyPage(partial(subtitle_owners, films=12), subtitle_owners, ("*.owners",), touched(100), part="films"),
+    ReadyPage(partial(subtitle_owners, films=12), subtitle_owners, ("*.owners",), touched(35), part="films"),
     ReadyPage(partial(inbox, new_guests=guests), inbox, ("inbox.page/accounts.secret",), touched(100), part="inbox"),
     ReadyPage(partial(door, new_guests=guests), door, ("door.page/*.door",), touched(100), part="door"),
     ReadyPage(partial(internet_door, new_guests=guests), internet_door, ("*.guests",), touched(100), part="internet"),

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.pages.remote import press, unreachable
+from tests.pages.remote import press, unreachable, wait_for_navigation
 from tests.web.browser import PROJECTOR
 from zyre.cli import READY_PAGES
 
@@ -44,7 +44,7 @@ def test_a_remote_control_reaches_each_tile_and_returns_to_the_one_that_it_opene
     tv.run("document.querySelector('#tiles a[href^=vote]').focus()")
     press(tv, "Enter")
     tv.says("No question yet")
-    tv.until("performance.getEntriesByType('resource').some(({ name }) => name.endsWith('zyre-remote.js'))")
+    wait_for_navigation(tv)
     press(tv, "BrowserBack")
     tv.until("document.activeElement.pathname === '/vote/'")
     assert tv.run("getComputedStyle(document.activeElement).outlineStyle") == "solid"

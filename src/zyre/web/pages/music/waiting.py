@@ -19,7 +19,7 @@ from zyre.web.pages.music.songs import Song, Songs, is_song
 from zyre.web.site.page import Caller, Refusal
 
 if TYPE_CHECKING:
-    from zyre.state.shared import State
+    from zyre.state.shared import State, StateMap
 
 __all__ = ["Waiting"]
 
@@ -109,7 +109,7 @@ class Waiting:
             self._songs.trash(song, by)
 
 
-def _songs_in(entries: State) -> dict[str, Song]:
+def _songs_in(entries: StateMap) -> dict[str, Song]:
     return {name: song for name, song in entries.copy().items() if is_song(song)}
 
 
