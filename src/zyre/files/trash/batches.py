@@ -25,6 +25,7 @@ from zyre.support.folders.names import OWN
 __all__ = [
     "BY_RESTORE",
     "FOLDER_MODES",
+    "GROUP",
     "IN_CONTROL",
     "LIST",
     "PLAIN",
@@ -48,9 +49,10 @@ RESTORED: Final = f"{CONTROL}/restored"
 LIST: Final = f"{OWN}list"
 #: Recorded instead of a node's name in ``TrashedFile.by``, if the file was replaced by a restore from the trash.
 BY_RESTORE: Final = "a restore"
-#: A *note* is an extra line about a file in a batch's list. These are the two kinds: one records the modes of the
-#: file's parent folders, and the other records that the file was restored.
+#: A *note* is an extra line about a file in a batch's list. There are three kinds: the modes of the file's parent
+#: folders, the group of files that were removed with it, such as a photo and its raw file, and the fact of its restore.
 FOLDER_MODES: Final = "folders"
+GROUP: Final = "group"
 WAS_RESTORED: Final = "restored"
 _FOLDER_TYPES: Final = (str, float, str)
 _BATCH: Final = re.compile(r"(\d{1,12})-[0-9a-f]{8}", re.ASCII)

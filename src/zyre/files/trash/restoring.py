@@ -26,6 +26,7 @@ from zyre.files.names import free_name
 from zyre.files.trash.batches import (
     BY_RESTORE,
     FOLDER_MODES,
+    GROUP,
     LIST,
     RESTORED,
     WAS_RESTORED,
@@ -74,6 +75,9 @@ class _Notes:
 
     def was_restored(self, file: TrashedFile) -> bool:
         return self._text(file, WAS_RESTORED) is not None
+
+    def group(self, file: TrashedFile) -> str | None:
+        return self._text(file, GROUP)
 
     def folder_modes(self, file: TrashedFile, folder: Path) -> list[int]:
         """Return the modes that the parent folders of a file had when it was trashed, the outermost first. If the trash
@@ -126,7 +130,8 @@ class Trash:
         """Restore files from the trash.
 
         If ``path`` is a file, its latest version is restored. If it is a folder, the deleted files in it are restored.
-        It can also be one of the versions that ``files`` returns.
+        It can also be one of the versions that ``files`` returns. If a page has removed a named file together with
+        others, such as a photo with its raw file, they are restored, too.
 
         With ``as_of``, each file gets the version that it had at that time, and files that were created later stay. A
         renamed file also gets its old name back, unless the disk has no hard links, like FAT.
@@ -218,11 +223,24 @@ class Trash:
             is_lost = not is_here and file.kind == "deleted" and not notes.was_restored(file)
             if is_lost and not os.path.lexists(self._place(file)):
                 problems[file.path] = "only an earlier version is left" if file.path in latest else _GONE
-        return [
+        chosen = [
             file
             for file in latest.values()
             if composed(file.path) == named or (file.kind != "renamed" and not os.path.lexists(self._place(file)))
         ]
+        return self._whole_groups(chosen, named, notes)
+
+    def _whole_groups(self, chosen: list[TrashedFile], named: str, notes: _Notes) -> list[TrashedFile]:
+        """Keep files together that were removed together. A named file brings the others with it. The restore of a
+        folder replaces nothing, so it leaves out a group of which only a part could come back."""
+        if not (groups := {notes.group(file) for file in chosen} - {None}):
+            return chosen
+        members = [file for file, is_here in self._history("", {}) if is_here and notes.group(file) in groups]
+        if [composed(file.path) for file in chosen] == [named]:
+            return members
+        blocked = {notes.group(file) for file in set(members) - set(chosen) if not file.path.startswith(OWN)}
+        whole = [file for file in (*chosen, *members) if notes.group(file) not in blocked]
+        return list(dict.fromkeys(whole))
 
     def _choose_at(
         self, path: str | os.PathLike[str], time: float, is_copy: bool, problems: dict[str, str]

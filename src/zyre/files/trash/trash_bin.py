@@ -17,6 +17,7 @@ from typing import Final
 from zyre.files.trash import space
 from zyre.files.trash.batches import (
     FOLDER_MODES,
+    GROUP,
     IN_CONTROL,
     LIST,
     PLAIN,
@@ -114,17 +115,18 @@ class TrashBin:
                 self._is_in_series = False
                 self._close_list()
 
-    def delete(self, file: str | Path, by: str = "", about: os.stat_result | None = None) -> None:
+    def delete(self, file: str | Path, by: str = "", about: os.stat_result | None = None, group: str = "") -> None:
         """Move a file into the trash, if it exists. Raises FileBusy if a program uses it, and OSError.
 
         ``by`` names the computer that has deleted it. ``about`` is its stat result, if the caller has just got one.
+        Files with the same ``group`` are restored together.
         """
         with self._guard:
             if (about := about or _stat_of_regular(file)) is None:
                 remove_file(file)
                 return
             with UseWatch(file, about) as watch:
-                if not (kept := self._take(os.fspath(file), "deleted", by, about)):
+                if not (kept := self._take(os.fspath(file), "deleted", by, about, group)):
                     remove_file(file)
                 elif watch.was_used(kept) and _put_back(rename_to_new, kept, file):
                     raise must_wait(file)
@@ -154,6 +156,12 @@ class TrashBin:
                 if kept and watch.was_used(kept) and not is_in_use(file) and _put_back(replace_file, kept, file):
                     raise must_wait(file)
 
+    def adopt(self, file: Path, path: str, kind: str, by: str, group: str) -> None:
+        """Move a file into the trash as a version of another ``path`` in the folder. Raises OSError."""
+        with self._guard:
+            self._store(os.fspath(file), kind, by, file.lstat(), group, path)
+            remove_file(file)  # a replaced file was only linked
+
     def note_rename(self, file: str, about: os.stat_result) -> None:
         """Record the old name of a file that is about to be renamed, as a hard link in the trash. Nothing is recorded
         if the disk has no hard links.
@@ -177,13 +185,13 @@ class TrashBin:
             line = encode_folder(TrashedFolder(path, time.time(), self._modes_along(path)))
             self._append(self._open_list(), line)
 
-    def _take(self, file: str, kind: str, by: str, about: os.stat_result) -> str:
+    def _take(self, file: str, kind: str, by: str, about: os.stat_result, group: str = "") -> str:
         """Put a regular file into the trash, and return its path there. The result is empty if the disk is full even
         after an eviction.
         """
         for is_last in (False, True):
             try:
-                return self._store(file, kind, by, about)
+                return self._store(file, kind, by, about, group)
             except OSError as error:
                 if error.errno not in _FULL or self._loses_nothing:
                     raise
@@ -197,13 +205,15 @@ class TrashBin:
                     self.make_room(_NEW_BATCH_BYTES, is_full=True)
         return ""
 
-    def _store(self, file: str, kind: str, by: str, about: os.stat_result) -> str:
-        path = file[self._start :].replace(os.sep, "/")
+    def _store(self, file: str, kind: str, by: str, about: os.stat_result, group: str = "", path: str = "") -> str:
+        path = path or file[self._start :].replace(os.sep, "/")
         # record the modes of the parent folders, in case a restore must recreate them
         modes = self._modes_along(folder) if (folder := path.rpartition("/")[0]) else None
         lines = self._open_list()
         self._number += 1
         line = encode_line(self._number, path, time.time(), kind, by, about)
+        if group:
+            line += encode_note(self._number, GROUP, group)
         self._append(lines, line if modes is None else line + encode_note(self._number, FOLDER_MODES, modes))
         kept = f"{self._batch}{os.sep}{OWN}{self._number}"
         if kind == "renamed":
