@@ -20,6 +20,7 @@ from tests.web.phones import PAGE, open_phone
 #: The secrets in the browsers of guests, by the page that each one has opened.
 GUESTS = {"door": "5a" * 16, "inbox": "6b" * 16}
 HOME_PAGE = ("--only", "door,inbox,notes,review")
+WALL = ("photos", "--hearts", "--keep-link")
 #: The program of a private page.
 DIARY = """
 def start(page):
@@ -105,6 +106,19 @@ def make_home():
     return made | {"notes": Path("Zyre/Notes.md").read_text()}
 
 
+def make_wall():
+    """A photo vote. The guest of the door has added a picture, and given it a heart."""
+    with web(*WALL) as host:
+        with Guest(host.url, secret=GUESTS["door"]) as mia:
+            mia.upload("my photo.jpg", photo(Path("sent.jpg"), size=(96, 64)).read_bytes())
+            key = next((f"{file['look'][1]} " for file in mia.call("about")["first"] if "look" in file), "")
+            assert not mia.write({f"{mia.uuid} {key}my photo.jpg": True}, "hearts")
+        host.stop()
+    Path("sent.jpg").unlink()
+    shutil.rmtree("Zyre/Photos/.zyre-share")
+    return {"key": key_of(host.url)}
+
+
 def make_camera():
     with web("camera") as host:
         host.stop()
@@ -130,7 +144,7 @@ def make_private():
 
 def main(folder):
     expected = {}
-    for step in (make_site, make_home, make_camera, make_household, make_private):
+    for step in (make_site, make_home, make_wall, make_camera, make_household, make_private):
         name = step.__name__.removeprefix("make_")
         (folder / name).mkdir(parents=True)
         os.chdir(folder / name)

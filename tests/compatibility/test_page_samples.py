@@ -3,11 +3,12 @@
 import json
 import shutil
 from hashlib import blake2b
+from pathlib import Path
 
 import pytest
 
 import zyre
-from tests.compatibility.make_page_samples import GUESTS, HOME_PAGE, Diary, key_of
+from tests.compatibility.make_page_samples import GUESTS, HOME_PAGE, WALL, Diary, key_of
 from tests.compatibility.test_samples import SAMPLES, samples_of
 from tests.support.nodes import expect
 from tests.web.phones import PAGE, open_phone, shows
@@ -64,8 +65,10 @@ def test_a_home_page_has_its_links_guests_accounts_and_notes(copy_sample, home, 
 def test_a_review_brings_its_originals_back(copy_sample, home, web, guest):
     expected = copy_sample("home")
     mia = guest(web(*HOME_PAGE).url, "review")
+    (deleted,) = mia.call("removed")
+    assert expected["ticket"] in deleted["ticket"]
     mia.call("revert", name="turned.jpg")
-    mia.call("restore", ticket=expected["ticket"])
+    mia.call("restore", ticket=deleted["ticket"])
     for name in ("turned.jpg", "day 2/deleted.jpg"):
         assert (home / "Zyre" / "Review" / name).read_bytes() == (home / "before" / name).read_bytes()
 
@@ -83,6 +86,16 @@ def test_a_private_page_has_its_state_its_log_and_its_files(copy_sample, host_na
             assert key_of(host.url) == expected["key"]
             assert guest(host.url).call("read") == expected["data"]
             assert "damaged" not in host.stop()
+
+
+@pytest.mark.parametrize("copy_sample", samples_of("pages", since="b217c3594"), indirect=True)
+def test_a_wall_has_its_hearts_and_knows_the_guest_of_each_picture(copy_sample, web, guest):
+    copy_sample("wall")
+    host = web(*WALL)
+    mia = guest(host.url, secret=GUESTS["door"])
+    mia.call("restore", ticket=mia.call("remove", name="my photo.jpg"))
+    host.stop()
+    assert Path(host.record("saved")["path"]).read_text("utf-8-sig").splitlines()[1:] == ["my photo.jpg,1"]
 
 
 def test_a_camera_has_its_secret(copy_sample, web):

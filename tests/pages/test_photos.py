@@ -10,7 +10,6 @@ from PIL import Image
 
 from tests.pages.content import GPS, PLACE, TAKEN, photo
 from tests.support.nodes import until
-from zyre.web.pages.photos import program
 
 NAMES = "[...document.querySelectorAll('#wall li:not(.gone) img')].map((one) => one.alt)"
 
@@ -47,25 +46,13 @@ def test_only_its_owner_and_the_host_remove_a_picture(web, guest, tmp_path):
     ticket = mia.call("remove", name="mia.jpg")
     ben.upload("mia.jpg", b"another")
     assert mia.call("restore", ticket=ticket) == "mia (2).jpg"
-    assert [mia.call("about")["own"], ben.call("about")["own"]] == [["mia (2).jpg"], ["mia.jpg"]]
+    assert [mia.post("remove", name="mia.jpg").status_code, ben.post("remove", name="mia (2).jpg").status_code] == [
+        409
+    ] * 2
+    mia.call("restore", ticket=mia.call("remove", name="mia (2).jpg"))
     host.call("remove", name="mia.jpg")
     command.stop()
     assert sorted(path.name for path in tmp_path.rglob("*.jpg")) == ["host.jpg", "mia (2).jpg"]
-
-
-def test_a_removed_picture_is_deleted_after_the_time_to_undo(monkeypatch, tmp_path):
-    class Page:
-        file = tmp_path.joinpath
-
-    wall, host = program._Wall(Page, tmp_path), program.Caller("A", "Mia", "", is_host=True)
-    for name, seconds in (("kept.jpg", 1000), ("deleted.jpg", -1)):
-        (tmp_path / name).touch()
-        monkeypatch.setattr(program, "_UNDO_TIMEOUT", seconds)
-        ticket = wall.remove(host, name)
-    wall.empty_trash()
-    assert [path.name for path in tmp_path.rglob("*.jpg")] == ["kept.jpg"]
-    with pytest.raises(program.Refusal, match="Too late"):
-        wall.restore(host, ticket)
 
 
 @pytest.mark.slow
@@ -100,18 +87,21 @@ def test_a_photo_goes_from_a_phone_to_a_cousin(web, browser, tmp_path):
 @pytest.mark.full
 def test_a_file_that_is_refused_does_not_keep_back_the_others(web, browser, tmp_path):
     """A second choice during an upload removed the message about a file of the first one."""
-    for name in ("empty.jpg", "one.mp4.bak", "one.mp4", "two.mp4"):
-        (tmp_path / name).write_bytes(name.encode() if name != "empty.jpg" else b"")
+    (tmp_path / "empty.jpg").touch()
+    for name in ("one.jpg.bak", "notes.txt"):
+        (tmp_path / name).write_text(name)
+    photo(tmp_path / "one.jpg"), photo(tmp_path / "two.jpg")
     phone = browser.open(web("photos", tmp_path / "party").url)
     phone.says("No pictures yet")
     phone.run("window.send = fetch, window.fetch = async (...all) => (await window.gate, send(...all)), 1")
     phone.run("window.gate = new Promise((open) => (window.open = open)), 1")
-    phone.choose(*(tmp_path / name for name in ("empty.jpg", "one.mp4.bak", "one.mp4")))
-    phone.choose(tmp_path / "two.mp4")
+    phone.choose(*(tmp_path / name for name in ("empty.jpg", "one.jpg.bak", "notes.txt", "one.jpg")))
+    phone.choose(tmp_path / "two.jpg")
     phone.run("window.open(), 1")
     phone.until("document.querySelectorAll('#wall li').length === 2")
     phone.says("empty.jpg: This file is empty.")
     phone.says("A file with this name is not accepted")
+    phone.says("this page does not show such files")
 
 
 @pytest.mark.full
@@ -124,7 +114,8 @@ def test_no_picture_moves_under_a_finger(web, browser, tmp_path):
     phone.run("dispatchEvent(new PointerEvent('pointerdown'))")
     (tmp_path / "b.jpg").unlink()
     photo(tmp_path / "c.jpg")
-    shows(phone, "a.jpg", "c.jpg")
+    phone.until("count.textContent === '2 pictures' && document.querySelector('#wall .gone')")
+    shows(phone, "a.jpg")
     assert phone.run(place) == before
     phone.run("dispatchEvent(new PointerEvent('pointerup'))")
     shows(phone, "c.jpg", "a.jpg")

@@ -50,13 +50,16 @@ def test_originals_survive_a_crash_until_they_are_confirmed(web, guest, tmp_path
     first.end()
     mia = guest((second := web("review", tmp_path)).url)
     mia.call("revert", name="DCIM/a.jpg")
-    assert mia.call("restore") == ["b.jpg"]
+    cropped, deleted = mia.call("removed")
+    assert (cropped["name"], cropped["isVersion"], deleted["isVersion"]) == ("DCIM/a.jpg", True, False)
+    assert mia.call("restore", ticket=deleted["ticket"]) == "b.jpg"
     assert [a.read_bytes(), b.read_bytes()] == originals
-    ticket = mia.call("delete", name="b.jpg")
+    mia.call("turn", name="b.jpg")
     mia.call("confirm")
-    assert "Too late" in mia.post("restore", ticket=ticket).text
+    assert mia.call("restore", ticket=mia.call("removed")[0]["ticket"]) == "b (2).jpg"
+    assert (tmp_path / "b (2).jpg").read_bytes() == originals[1]
     assert second.stop() == ""
-    assert sorted(path.name for path in tmp_path.rglob("*")) == ["DCIM", "a.jpg", "half.jpg"]
+    assert not (tmp_path / ".zyre-originals").exists()
 
 
 @pytest.mark.slow
@@ -73,6 +76,7 @@ def test_a_tablet_rates_crops_and_deletes_while_the_camera_writes(web, browser, 
     tablet.touch("[data-edges='23']", (0.5, 0.5), (-1, -1), (-3, -2))
     tablet.tap("Crop to the frame")
     tablet.until("document.querySelector('#picture img').naturalWidth % 1200")
+    tablet.until("!document.querySelector('#picture img').style.backgroundImage")
     assert upright(path).width < 900
     tablet.tap("Delete")
     until(lambda: not path.exists())
@@ -83,7 +87,7 @@ def test_a_tablet_rates_crops_and_deletes_while_the_camera_writes(web, browser, 
     assert tablet.run("[...document.querySelectorAll('dialog .main')].map((one) => one.innerText)") == [
         "Keep the originals"
     ]
-    tablet.tap("Delete 1 original for good")
+    tablet.tap("Move 1 original to the trash")
     until(lambda: not (tmp_path / ".zyre-originals").exists())
 
 

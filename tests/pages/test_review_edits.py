@@ -17,6 +17,7 @@ from zyre.web.pages.review.edits import edited
 from zyre.web.pages.review.originals import Originals
 from zyre.web.pages.review.stars import read_stars, write_stars
 from zyre.web.site.page import Refusal
+from zyre.web.site.page_trash import PageTrash
 
 FRAME = (0, 0.25, 0.5, 1)
 ALL_EDITS = pytest.mark.parametrize("box", [None, FRAME], ids=["turn", "crop"])
@@ -114,6 +115,14 @@ def crop(data):
     return edited(data, FRAME)
 
 
+def restore_deleted(folder):
+    trash = PageTrash(folder)
+    names = [trash.restore(one)[one.files[0].path] for one in trash.removals() if one.files[0].kind == "deleted"]
+    for name in names:
+        Originals(trash).on_restored(name)
+    return names
+
+
 @pytest.fixture
 def shot(tmp_path, monkeypatch):
     monkeypatch.setattr(other_writers, "_QUIET_PERIOD", 0)
@@ -128,7 +137,10 @@ def test_no_history_loses_or_mixes_up_photos(shot, tmp_path, monkeypatch, seed):
     chance, numbers, taken = random.Random(seed), count(), set()
     shot.unlink()
     for _ in range(30):
-        originals, step = Originals(tmp_path), chance.choice(["edit", "edit", "revert", "delete", "restore", "shoot"])
+        originals, step = (
+            Originals(PageTrash(tmp_path)),
+            chance.choice(["edit", "edit", "revert", "delete", "restore", "shoot"]),
+        )
         if not shot.exists() or (step == "shoot" and shot.read_bytes().endswith(b"+")):
             shot.write_bytes(b"%d" % next(numbers))
             taken.add(shot.read_bytes())
@@ -142,22 +154,22 @@ def test_no_history_loses_or_mixes_up_photos(shot, tmp_path, monkeypatch, seed):
         elif step == "delete":
             originals.delete("a.jpg")
         elif step == "restore":
-            originals.restore()
+            restore_deleted(tmp_path)
         assert taken <= {path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
-    originals.restore()
+    restore_deleted(tmp_path)
     originals.confirm()
-    assert {path.read_bytes().rstrip(b"+") for path in tmp_path.iterdir()} == taken
+    assert {path.read_bytes().rstrip(b"+") for path in tmp_path.glob("*.jpg")} == taken
 
 
 def test_stars_and_the_original_follow_a_deleted_photo(shot, tmp_path):
     shot.chmod(0o640)
     mode = shot.stat().st_mode
-    (originals := Originals(tmp_path)).edit("a.jpg", crop)
+    (originals := Originals(PageTrash(tmp_path))).edit("a.jpg", crop)
     write_stars(shot, 4)
-    ticket = originals.delete("a.jpg")
+    originals.delete("a.jpg")
     shot.write_bytes(b"the next photo")
     assert (read_stars(shot), originals.has("a.jpg")) == (0, False)
-    assert originals.restore(ticket) == (["a (2).jpg"], [])
+    assert restore_deleted(tmp_path) == ["a (2).jpg"]
     originals.revert("a (2).jpg")
     back = tmp_path / "a (2).jpg"
     assert (back.read_bytes(), read_stars(back), back.stat().st_mode) == (picture(), 4, mode)
@@ -165,7 +177,7 @@ def test_stars_and_the_original_follow_a_deleted_photo(shot, tmp_path):
 
 @pytest.mark.only_on_linux("has no /proc")
 def test_a_file_that_is_still_open_is_left_alone(shot, tmp_path):
-    (originals := Originals(tmp_path)).edit("a.jpg", crop)
+    (originals := Originals(PageTrash(tmp_path))).edit("a.jpg", crop)
     with shot.open("ab"), (tmp_path / "a.jpg.xmp").open("ab"):
         for step in (
             lambda name: originals.edit(name, crop),
@@ -179,17 +191,17 @@ def test_a_file_that_is_still_open_is_left_alone(shot, tmp_path):
 
 def test_a_photo_that_is_saved_during_an_edit_stays(shot, tmp_path):
     with pytest.raises(Refusal, match="still writes"):
-        Originals(tmp_path).edit("a.jpg", lambda data: shot.write_bytes(b"newer") and crop(data))
-    assert (shot.read_bytes(), Originals(tmp_path).has("a.jpg")) == (b"newer", False)
+        Originals(PageTrash(tmp_path)).edit("a.jpg", lambda data: shot.write_bytes(b"newer") and crop(data))
+    assert (shot.read_bytes(), Originals(PageTrash(tmp_path)).has("a.jpg")) == (b"newer", False)
 
 
 @pytest.mark.parametrize("has_checks", [True, False])
 def test_a_damaged_original_replaces_nothing_and_outlasts_confirm(shot, tmp_path, has_checks):
-    (originals := Originals(tmp_path)).edit("a.jpg", crop)
+    (originals := Originals(PageTrash(tmp_path))).edit("a.jpg", crop)
     originals.edited[0].write_bytes(picture()[:-90])
     if not has_checks:
         shutil.rmtree(originals.root / "checks")
     with pytest.raises(Refusal, match="is damaged"):
-        Originals(tmp_path).revert("a.jpg")
+        Originals(PageTrash(tmp_path)).revert("a.jpg")
     originals.confirm()
     assert (shot.read_bytes(), (originals.root / "edited/a.jpg.damaged").exists()) == (crop(picture()), True)

@@ -10,6 +10,7 @@ from tests.pages.content import film, needs_ffmpeg, photo
 from tests.pages.films.content import reopen
 from tests.pages.films.test_keeping import HAS_FALLBACK, switch_off
 from tests.pages.languages import MADE_UP, flaws, open_in
+from tests.pages.photos.test_previews import huge_jpeg
 from tests.support.nodes import until
 from tests.web.engines import in_engines
 from zyre.web.files.client_folder import CLIENT
@@ -97,7 +98,7 @@ def test_photos(web, browser, tmp_path):
     visit(phone, [("", "#empty")])
     phone.choose(photo(tmp_path / "a.jpg", (60, 40)))
     visit(phone, [("", "#wall img"), ("", "#sign"), ("#sign", "#author"), ("#sign-cancel", "#wall")], "jpg")
-    (tmp_path / "wall" / "b.jpg").write_bytes(b"%PDF")
+    (tmp_path / "wall" / "b.jpg").write_bytes(huge_jpeg(32_000))
     phone.call("Page.setDownloadBehavior", behavior="deny")
     steps = [("", ".open:not(:has(img))"), ("#select", "#selected"), ("#save-selected", "#save-hint:not(:empty)")]
     visit(phone, [*steps, ("#save-close", "#wall"), (".open", "#viewer"), ("#play", "#slides img")], "jpg")
@@ -110,5 +111,6 @@ def test_review(web, browser, tmp_path):
     (tmp_path / "b.psd").write_bytes(b"8BPS")
     phone = open_in(browser, web("review", tmp_path).url, MADE_UP)
     phone.says("/a.jpg")
-    steps = [("", "#unshown"), ("#crop", "#frame"), ("#cancel", "#tools"), ("#delete", "#waiting")]
-    visit(phone, [*steps, ("#waiting", "#summary")], "jpg", "psd")
+    steps = [("", "#unshown"), ("#crop", "#frame"), ("#cancel", "#tools"), ("#turn", "#waiting")]
+    steps += [("#waiting", "#summary"), ("#later", "#tools"), ("#delete", ".toast"), ("#trash", "#removed li")]
+    visit(phone, steps, "jpg", "psd")

@@ -15,7 +15,7 @@ from zyre.web.site.app import PAGES
 FOCUSED_TILE = "document.activeElement.querySelector('img')?.alt"
 IS_SEEN = "document.querySelector({!r}).checkVisibility({{ opacityProperty: true }})"
 #: The direction of each part of the tiles.
-DIRECTIONS = "[...document.querySelectorAll('#wall :is(li, button, p)')].map((one) => getComputedStyle(one).direction)"
+DIRECTIONS = "[...document.querySelectorAll('#wall :is(li, button, h2)')].map((one) => getComputedStyle(one).direction)"
 
 
 @pytest.mark.parametrize("path", [*PAGES.glob("photos/*.css"), *PAGES.glob("review/*.css")], ids=lambda path: path.name)

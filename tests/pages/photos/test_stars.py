@@ -6,8 +6,9 @@ import pytest
 from PIL import Image, PngImagePlugin
 
 from tests.pages.content import photo
+from tests.pages.photos.test_order import shot as shot_at
 from zyre.web.pages.review import other_writers
-from zyre.web.pages.review.originals import Originals
+from zyre.web.pages.review.rated_photos import stars_of_this_photo
 from zyre.web.pages.review.stars import read_stars, write_stars
 from zyre.web.site.page import Refusal
 
@@ -130,15 +131,26 @@ def test_a_damaged_sidecar_is_not_overwritten(shot):
     assert path.read_bytes() == xmp(4)[:-30].encode()
 
 
-@pytest.mark.parametrize("has_raw", [False, True])
-def test_sidecars_follow_a_deleted_photo_unless_its_raw_file_needs_them(shot, tmp_path, has_raw):
-    paths = [sidecar(shot, name, xmp(4)) for name in ("a.JPG.XMP", "a.xmp")]
-    if has_raw:
-        shot.with_suffix(".CR2").touch()
-    Originals(tmp_path).delete(shot.name)
-    assert [path.exists() for path in paths] == [False, has_raw]
-    Originals(tmp_path).restore()
-    assert [path.read_bytes() for path in paths] == [xmp(4).encode()] * 2
+def test_a_raw_twin_is_rated_for_lightroom_and_darktable(shot):
+    shot.with_suffix(".CR2").touch()
+    write_stars(shot, 3)
+    assert [read_stars(shot, [shot.with_name(name)]) for name in ("a.JPG.xmp", "a.CR2.xmp", "a.xmp")] == [3] * 3
+
+
+def test_a_sidecar_that_another_program_has_left_behind_rates_no_other_photo(shot):
+    write_stars(shot, 4)
+    os.utime(shot.with_name("a.JPG.xmp"), (1e9, 1e9))
+    _, rated = stars_of_this_photo(shot, [], None)
+    photo(shot, (20, 20))  # an edit keeps the time of capture
+    stars, rated = stars_of_this_photo(shot, [], rated)
+    assert stars == 4
+    assert stars_of_this_photo(shot_at(shot, "10:00:00"), [], rated)[0] == 0
+    shot.unlink()
+    _, rated = stars_of_this_photo(shot, [], rated)
+    assert stars_of_this_photo(photo(shot, (20, 20)), [], rated)[0] == 4
+    assert stars_of_this_photo(photo(shot, (40, 20)), [], rated)[0] == 0
+    write_stars(shot, 2)
+    assert stars_of_this_photo(shot, [], rated)[0] == 2
 
 
 @pytest.mark.full

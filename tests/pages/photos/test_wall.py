@@ -112,11 +112,13 @@ def test_selected_pictures_are_downloaded_or_shared(web, browser, tmp_path):
 @pytest.mark.full
 def test_an_iphone_learns_the_way_to_its_gallery_and_the_files_that_failed(web, browser, tmp_path):
     album(tmp_path, 1)
-    (tmp_path / "packed.jpg").write_bytes(b"PK\3\4" + bytes(99))
+    with photo(tmp_path / "packed.jpg", (60, 40)).open("ab") as file:
+        file.write(b"\0\0\0\x10ftypisom\0\0\0\0" * 20)  # too many films to search them for a place
+    (tmp_path / "text.jpg").write_text("no picture")
     phone = browser.open("about:blank")
     phone.call("Emulation.setUserAgentOverride", userAgent="iPhone")
     phone.go(web("photos", tmp_path).url)
-    phone.says("packed.jpg cannot be read: its format")
+    shows(phone, "packed.jpg", "000.jpg")
     phone.call("Page.setDownloadBehavior", behavior="deny")
     phone.tap("Select")
     phone.tap("Save all as pictures")
@@ -136,7 +138,7 @@ def test_best_and_newest_on_a_narrow_phone(web, browser, tmp_path):
     phone.tap("Newest")
     shows(phone, "001.jpg", "000.jpg")
     for bar, opener in (("#add", "#best"), ("#views", "#wall .open"), ("#viewer .bar", "#close")):
-        controls = f"[...document.querySelectorAll('{bar} :is(button, .button)')]"
+        controls = f"[...document.querySelectorAll('{bar} :is(button, .button):not([hidden])')]"
         boxes = phone.run(f"{controls}.map((one) => one.getBoundingClientRect().toJSON())")
         assert all(box["top"] == boxes[0]["top"] and 0 <= box["left"] <= box["right"] - 44 <= 276 for box in boxes), bar
         phone.touch(opener)
@@ -166,7 +168,7 @@ def test_the_slide_show_takes_in_new_pictures_and_skips_damaged_ones(web, browse
     screen.press("Enter")
     screen.says("Paused")
     (tmp_path / "cut.jpg").write_bytes(b"\xff\xd8")
-    for count, name in enumerate(("early.jpg", "late.jpg"), 3):
+    for count, name in enumerate(("early.jpg", "late.jpg"), 2):
         photo(tmp_path / name)
         screen.until(f"document.querySelector('#count').textContent === '{count} pictures'")
     screen.press("ArrowRight")

@@ -50,7 +50,8 @@ from zyre.web.access.received_links import Right
 from zyre.web.files.duplicates import equal_file
 from zyre.web.files.media.file_answer import FileAnswer
 from zyre.web.files.media.place_removal.any_file import SIDECAR, SIDECARS, Withheld, WithoutPlace, remove_place
-from zyre.web.files.shared_listing import Listing, Sharing, is_among
+from zyre.web.files.private_files import has_private_name
+from zyre.web.files.shared_listing import OTHER_KIND, Listing, Sharing, is_among
 from zyre.web.http.refusals import refused
 from zyre.web.limits import WebLimits
 
@@ -101,6 +102,8 @@ class SharedFolder:
         """Called in the event loop when a file is complete."""
         self.on_name: Callable[[str, Mapping[str, str]], None] = lambda name, query: None
         """Called just before ``on_upload``, with the file's final name and the query parameters of its upload."""
+        self.before_answer: Callable[[], None] = lambda: None
+        """Called in a thread after ``on_name``. The page learns that its upload is complete only after this returns."""
         self._naming = asyncio.Lock()
         self._download_purpose, self._upload_purpose = secrets.token_hex(8), secrets.token_hex(8)
         if not self._rules.has_uploads:
@@ -205,7 +208,9 @@ class SharedFolder:
             refuse_short_names(self.folder, path.relative_to(self.folder).as_posix())
         except DecodeError, ValueError:
             return None
-        return None if is_among(path, self.hidden) else path
+        # A link to another subfolder would be a second name for its files, even if that subfolder is hidden.
+        is_linked = any((self.folder / one).is_symlink() for one in path.relative_to(self.folder).parents[:-1])
+        return None if is_linked or is_among(path, self.hidden) else path
 
     # -- from the page ---------------------------------------------------------------------------------------------
 
@@ -215,6 +220,8 @@ class SharedFolder:
             raise NotAdmitted("This link cannot add files on this computer.", code="no-uploads")
         id, asked = request.query_params.get("id", ""), _RANGE.match(request.headers.get("content-range", ""))
         name = request.path_params["name"]
+        if not self._rules.shows_kind_of(name) and not has_private_name(name):
+            return refused(415, "file-not-accepted", f"This file is not accepted: {OTHER_KIND}.\n", cause=OTHER_KIND)
         path = self.find(name)
         if path is None or path.name.casefold() in self.reserved:
             return refused(400, "file-name", "A file with this name is not accepted: choose another name.\n")
@@ -281,6 +288,7 @@ class SharedFolder:
             self._done.popitem(last=False)
         if not copy:  # skip duplicates, or a guest could become the owner of any file by uploading a copy of it
             self.on_name(name, query)
+            await asyncio.to_thread(self.before_answer)
             self.on_upload()
         return name
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import stat
 from collections import Counter
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import lru_cache
@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from zyre.support.folders.changes import State, state_of
 from zyre.support.folders.walk import Walk
+from zyre.web.files.media.endings import RAWS
 from zyre.web.files.media.place_removal.any_file import SIDECAR, SIDECARS
 from zyre.web.files.private_files import has_private_name
 
@@ -26,8 +27,8 @@ OTHER_KIND: Final = "this page does not show such files"
 #: If more than this many files with one ending are left out, such as a camera's raw files, the terminal reports them
 #: together as ``*.ENDING``.
 _MAX_NAMED_PER_ENDING: Final = 10
-#: Endings of files that a page uses for the photo or film of the same name: stars, subtitles and posters.
-_COMPANIONS: Final = (".xmp", ".srt", ".vtt", ".jpg", ".jpeg", ".png", ".webp")
+#: Endings of files that a page uses for the photo or film of the same name: stars, subtitles, posters and raw files.
+_COMPANIONS: Final = (".xmp", ".srt", ".vtt", ".jpg", ".jpeg", ".png", ".webp", *RAWS)
 #: Number of file names for which ``has_private_name`` is cached. The check takes longer than a ``stat`` of the file.
 _MAX_CACHED_NAMES: Final = 1 << 16
 
@@ -40,6 +41,8 @@ class Sharing:
 
     is_deep: bool = False
     """Whether pages also see the files in subfolders, with "/" in their names."""
+    skips: Callable[[str], bool] = lambda folder: False
+    """Tells by the path of a subfolder whether pages must not see it in spite of ``is_deep``."""
     endings: tuple[str, ...] = ()
     """If given, pages see only files with these endings, in small letters."""
     companions: tuple[str, ...] = ()
@@ -67,8 +70,13 @@ class Sharing:
 
     def shows(self, name: str) -> bool:
         """Whether pages may read the file with this name."""
-        is_wanted = not self.endings or name.lower().endswith(self.endings)
-        return is_wanted and not _is_private(name) and (self.is_deep or "/" not in name)
+        folder = name.rpartition("/")[0]
+        is_in_reach = not folder or (self.is_deep and not self.skips(folder))
+        return self.shows_kind_of(name) and not _is_private(name) and is_in_reach
+
+    def shows_kind_of(self, name: str) -> bool:
+        """Whether pages see files with the ending of this name."""
+        return not self.endings or name.lower().endswith(self.endings)
 
 
 def is_among(path: Path, others: Collection[Path]) -> bool:
@@ -117,7 +125,9 @@ class Listing:
         if "\n" in name:
             return LINE_BREAK
         if stat.S_ISDIR(about.st_mode) and not has_private_name(name):
-            return "" if self._rules.is_deep else "this page shows no subfolders"
+            if not self._rules.is_deep:
+                return "this page shows no subfolders"
+            return "this folder is not meant for guests" if self._rules.skips(name) else ""
         if not self._rules.shows(name):
             return PRIVATE if has_private_name(name) else OTHER_KIND
         if self._hidden and any(os.path.samestat(about, other) for other in self._hidden):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import io
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from datetime import datetime
 from pathlib import Path
 from typing import Any, Final
@@ -41,33 +41,31 @@ class _Pieces(io.RawIOBase):
         return data
 
 
-def archive(
-    paths: Iterable[Path], left_out: Mapping[str, str], on_left_out: Callable[[str, str], None]
-) -> Iterator[bytes]:
+def archive(folder: Path, names: Iterable[str], on_left_out: Callable[[str, str], None]) -> Iterator[bytes]:
     """Yield a ZIP archive of photos in chunks. Each photo has its location data removed, and is dated when it was
     taken.
 
-    A text file in the archive lists the missing photos with the reasons: those in ``left_out``, and those that could
-    not be packed. ``on_left_out`` is called for each of the latter.
+    A text file in the archive lists the photos that could not be packed, with the reasons. ``on_left_out`` is called
+    for each of them.
     """
-    pieces, missing = _Pieces(), dict(left_out)
+    pieces, missing = _Pieces(), {}
     with ZipFile(pieces, "w") as packed:
-        for path in paths:
+        for name in names:
             try:
-                yield from _pack(path, packed, pieces)
+                yield from _pack(folder / name, name, packed, pieces)
             except (OSError, Withheld) as error:
-                is_begun = path.name in packed.NameToInfo
-                missing[path.name] = "incomplete: " * is_begun + reason_of(error)
-                on_left_out(path.name, missing[path.name])
+                is_begun = name in packed.NameToInfo
+                missing[name] = "incomplete: " * is_begun + reason_of(error)
+                on_left_out(name, missing[name])
         if missing:
             lines = (safe(f"{name}: {why}") + "\r\n" for name, why in sorted(missing.items()))
             packed.writestr(ZipInfo(_LEFT_OUT), "".join(lines))
     yield pieces.take()
 
 
-def _pack(path: Path, packed: ZipFile, pieces: _Pieces) -> Iterator[bytes]:
+def _pack(path: Path, name: str, packed: ZipFile, pieces: _Pieces) -> Iterator[bytes]:
     cleaned, date = WithoutPlace(path), min(max(taken_at(path), _FIRST), _LAST)
-    about = ZipInfo(path.name, date.timetuple()[:6])
+    about = ZipInfo(name, date.timetuple()[:6])
     about.file_size, about.external_attr, position = path.stat().st_size, 0o644 << 16, 0
     with open_user_file(path) as file, packed.open(about, "w") as entry:
         while piece := file.read(_CHUNK_BYTES):

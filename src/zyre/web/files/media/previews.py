@@ -70,8 +70,9 @@ class Previews:
             if (room := room - about.st_size) < 0:
                 remove_file(path)
 
-    def get(self, path: Path, is_large: bool = False) -> bytes:
-        """Return a JPEG that shows a photo or film upright, or nothing for a film without ffmpeg. Raises Unreadable."""
+    def get(self, path: Path, is_large: bool = False, ending: str = "") -> bytes:
+        """Return a JPEG that shows a photo or film upright, or nothing for a film without ffmpeg. ``ending`` is for a
+        file that has lost its own, as in a trash. Raises Unreadable."""
         name = blake2b(
             repr((os.fsencode(path), file_state(path), is_large, _CACHE_VERSION)).encode(), digest_size=16
         ).hexdigest()
@@ -81,7 +82,7 @@ class Previews:
         with self._slots:
             with suppress(OSError):  # another thread may have made it while we waited
                 return cached.read_bytes()
-            picture = (_frame if path.suffix.lower() in FILMS else shrink)(
+            picture = (_frame if (ending or path.suffix).lower() in FILMS else shrink)(
                 path, _FULL_SCREEN_PIXELS if is_large else _THUMBNAIL_PIXELS
             )
             if picture:

@@ -27,10 +27,9 @@ function summaryOf(sent, repeated, failed) {
 
 /**
  * @param {import("./zyre.js").Room & {page?: {name: string}}} room
- * @param {Set<string>} own gets the names of the new files
  * @param {(names: string[]) => void} onAdded is called after a choice with new files
  */
-export function offerAdding(room, own, onAdded) {
+export function offerAdding(room, onAdded) {
   // A summary in another language is not shown again. The key of the stored English one names no language.
   const stored = () => `zyre-photos-summary ${room.key}${format.language === "en" ? "" : ` ${format.language}`}`;
   /** @type {Set<string>} the new files of the present choice */
@@ -58,7 +57,6 @@ export function offerAdding(room, own, onAdded) {
     noteSent(fingerprint, { name, time: equal?.time ?? file.lastModified / 1000 });
     if (equal) return;
     added.add(name);
-    own.add(name);
     room.shout({ file: name }); // for programs in the group
   };
 

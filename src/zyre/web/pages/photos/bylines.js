@@ -3,7 +3,7 @@ import { find, format, make, remembered, t } from "./page.js";
 import { trying, write } from "./zyre-kit.js";
 
 /** @typedef {import("./zyre-previews.js").Photo} Photo */
-/** @typedef {{uuid: string, name: string, time: number, size: number}} Note */
+/** @typedef {{uuid: string, name: string, time: number}} Note */
 
 /**
  * Returns what the clock showed where a picture was taken, with as much of the date as differs from today.
@@ -48,11 +48,24 @@ export class Bylines {
   /** Fills an element. A file that no guest has added gets only its time. @param {Element} line @param {Photo} photo */
   draw(line, photo) {
     if (!line.children.length) line.append(make("bdi"), make("time"));
-    const stored = this.#state.data[`added ${photo.name}`];
-    const note = stored?.size === photo.size ? stored : undefined;
+    const note = this.#noteOf(photo);
     write(line.children[0], note ? this.#nameIn(note) || t("a-guest") : "");
     write(line.children[1], timeText(this.#times.of(photo)));
-    line.classList.toggle("unsigned", !note);
+  }
+
+  /** Whether this guest has added a picture. @param {Photo} photo */
+  isOwn(photo) {
+    return this.#noteOf(photo)?.uuid === this.#room.uuid;
+  }
+
+  /** Whether this guest has ever added a picture. */
+  get hasAdded() {
+    return Boolean(this.#ownNote());
+  }
+
+  /** @param {Photo} photo @returns {Note | undefined} */
+  #noteOf(photo) {
+    return this.#state.data[`added ${this.#times.keyOf(photo)}`];
   }
 
   #ownNote() {

@@ -1,7 +1,8 @@
 """Records which guest added each picture, and when; bylines.js shows the guest's name below the picture.
 
-The records ("notes") are top-level keys of the shared state, "added FILE" and "name UUID". They are not in a map,
-because there any guest could write an unused key.
+The records ("notes") are top-level keys of the shared state, "added KEY" and "name UUID"; see ``key_of``. They are
+not in a map, because there any guest could write an unused key. A note also gives its guest the right to remove the
+picture. It stays while the picture is in the trash.
 
 The photo page does not ask for a name, but uses the one that the guest gave on another page of the same link. A file
 that was copied directly into the folder has only a time.
@@ -19,21 +20,18 @@ from pathlib import Path
 from typing import Any, Final
 
 from zyre.web.connection.guest_names import NO_NAME, tidy_name
+from zyre.web.pages.photos.looks import key_of
 from zyre.web.site.page import Caller
 
 __all__ = ["Bylines"]
 
 #: Matches the default name that page.js gives a guest if it has not asked for a name.
 _UNNAMED: Final = re.compile(r"guest( \d+)?")
-
-
-def _key(name: str) -> str:
-    return f"added {name}"
+_ADDED: Final = "added "
 
 
 class Bylines:
-    """The records of which guest added each file in ``folder``. A record includes the file's size, because a different
-    file may later get the same name."""
+    """The records of which guest added each file in ``folder``."""
 
     def __init__(self, notes: MutableMapping[str, Any], folder: Path) -> None:
         self._notes, self._folder = notes, folder
@@ -50,8 +48,8 @@ class Bylines:
         with self._guard:
             while self._waiting:
                 name, note = self._waiting.popleft()
-                with suppress(FileNotFoundError):
-                    self._notes[_key(name)] = note | {"size": (self._folder / name).stat().st_size}
+                if key := key_of(self._folder, name):
+                    self._notes[_ADDED + key] = note
 
     def sign(self, guest: Caller, name: str) -> None:
         """Set the name under the pictures of the calling guest."""
@@ -59,14 +57,22 @@ class Bylines:
         if any(isinstance(note, dict) and note.get("uuid") == guest.uuid for note in self._notes.values()):
             self._notes[f"name {guest.uuid}"] = "" if (tidy := tidy_name(name)) == NO_NAME else tidy
 
-    def note_of(self, name: str) -> object:
-        """Return the note about a file, or None."""
-        self.write()
-        return self._notes.get(_key(name))
+    def is_author(self, guest: Caller, key: str) -> bool:
+        """Whether a guest has added the picture with this key."""
+        note = self._notes.get(_ADDED + key)
+        return isinstance(note, dict) and note.get("uuid") == guest.uuid
 
-    def replace(self, name: str, note: object) -> None:
-        """Set the record of a file to ``note``, as returned by ``note_of``. None deletes the record."""
-        if note is None:
-            self._notes.pop(_key(name), None)
-        else:
-            self._notes[_key(name)] = note
+    def copy(self, key: str, new_key: str) -> None:
+        """Give a picture that has a new name the note that it had."""
+        if note := self._notes.get(_ADDED + key):
+            self._notes[_ADDED + new_key] = note
+
+    def upgrade(self) -> None:
+        """Convert the notes of version 1.1, which knew a picture by its name and its size."""
+        for old_key, note in list(self._notes.items()):
+            if old_key.startswith(_ADDED) and isinstance(note, dict) and "size" in note:
+                name = old_key.removeprefix(_ADDED)
+                with suppress(OSError, ValueError):
+                    if (self._folder / name).stat().st_size == note["size"] and (key := key_of(self._folder, name)):
+                        self._notes[_ADDED + key] = {field: note[field] for field in note if field != "size"}
+                        del self._notes[old_key]

@@ -21,7 +21,7 @@ from zyre.web.files.media.place_removal.matroska import MATROSKA
 from zyre.web.files.media.reading import Unreadable
 from zyre.web.files.media.tiff import EXIF
 
-__all__ = ["CaptureTime", "read_capture_time"]
+__all__ = ["CaptureTime", "mp4_boxes", "read_capture_time"]
 
 #: Bytes that are searched for a date, at the start of a film or of one of its boxes.
 _HEAD_BYTES: Final = 80 << 10
@@ -118,7 +118,7 @@ def _of_film(file: BinaryIO) -> CaptureTime | None:
         nanoseconds = int.from_bytes(date[1], signed=True)
         return CaptureTime(_MATROSKA_EPOCH + timedelta(microseconds=nanoseconds // 1000)) if nanoseconds > 0 else None
     if head[4:8] in _FIRST_BOXES:
-        for name, body, end in _boxes(file, 0, os.fstat(file.fileno()).st_size):
+        for name, body, end in mp4_boxes(file, 0, os.fstat(file.fileno()).st_size):
             if name == b"moov":
                 return _in_movie_box(file, body, end)
     return None
@@ -127,7 +127,7 @@ def _of_film(file: BinaryIO) -> CaptureTime | None:
 def _in_movie_box(file: BinaryIO, start: int, end: int) -> CaptureTime | None:
     """An iPhone's tag "creationdate" wins over the movie header, which gets a new date when the film is exported."""
     created = None
-    for name, body, box_end in _boxes(file, start, end):
+    for name, body, box_end in mp4_boxes(file, start, end):
         file.seek(body)
         if name in (b"meta", b"udta"):
             date = _FILM_DATE.search(file.read(min(box_end - body, _HEAD_BYTES)))
@@ -140,7 +140,7 @@ def _in_movie_box(file: BinaryIO, start: int, end: int) -> CaptureTime | None:
     return CaptureTime(created) if created and _FIRST_FILM_YEAR <= created.year < 3000 else None
 
 
-def _boxes(file: BinaryIO, at: int, end: int) -> Iterator[tuple[bytes, int, int]]:
+def mp4_boxes(file: BinaryIO, at: int, end: int) -> Iterator[tuple[bytes, int, int]]:
     """Yield the name of each MP4 box between two positions, with the start and the end of its content."""
     for _ in range(_MAX_BOXES):
         file.seek(at)

@@ -1,4 +1,7 @@
-"""Puts the photos and films of a folder on one time axis, although their cameras state the time in different ways."""
+"""Puts the photos and films of a folder on one time axis, although their cameras state the time in different ways.
+
+The same pass over the files reads their looks, which a page needs to lay out the wall.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +15,7 @@ from typing import Any, Final, NamedTuple
 from zyre.support.system.dates import local_time
 from zyre.web.files.shared_folder import SharedFolder
 from zyre.web.pages.photos.capture_time import CaptureTime, read_capture_time
+from zyre.web.pages.photos.looks import Damage, Look, read_look
 from zyre.web.site.page import Caller
 
 __all__ = ["Chronology", "Moment"]
@@ -31,19 +35,27 @@ class Moment(NamedTuple):
     """Seconds by which the clocks at that place were ahead of UTC, if that is known."""
 
 
+class _Read(NamedTuple):
+    """What we have read in a file, and its entry in the listing at that time."""
+
+    file: dict[str, Any]
+    capture: CaptureTime | None
+    look: Look | Damage
+
+
 class Chronology:
-    """The moments of the files in a shared folder. Any thread may use it."""
+    """The moments and looks of the files in a shared folder. Any thread may use it."""
 
     def __init__(self, files: SharedFolder) -> None:
         self._files = files
         self._guard = threading.Lock()
         #: The listing whose files have all been read.
         self._finished: list[dict[str, Any]] | None = None
-        #: For each name, the listing's entry at the time of reading, and the result.
-        self._read: dict[str, tuple[dict[str, Any], CaptureTime | None]] = {}
+        self._read: dict[str, _Read] = {}
         self._moments: dict[str, Moment] = {}
+        self._looks: dict[str, Look | Damage] = {}
         self._revision = 0
-        #: For each name, the revision in which its moment last changed.
+        #: For each name, the revision in which its moment or its look last changed.
         self._revisions: dict[str, int] = {}
 
     def update(self) -> tuple[Mapping[str, Moment], bool]:
@@ -54,11 +66,32 @@ class Chronology:
             return self._moments, is_complete
 
     def times(self, guest: Caller, after: int = 0) -> dict[str, object]:
-        """Return the moments that have changed after a revision. A new file can change the time zone of others."""
+        """Return the moments and looks that have changed after a revision. A new file can change the time zone of
+        others. A damaged file has the look None."""
         with self._guard:
             is_complete = self._update()
             moments = {name: moment for name, moment in self._moments.items() if self._revisions[name] > after}
-            return {"moments": moments, "revision": self._revision, "isComplete": is_complete}
+            looks = {
+                name: look if isinstance(look, Look) else None for name in moments if (look := self._looks.get(name))
+            }
+            return {"moments": moments, "looks": looks, "revision": self._revision, "isComplete": is_complete}
+
+    def with_looks(self, files: list[dict[str, Any]]) -> list[dict[str, Any]]:
+        """Add ``look`` to a few entries of the listing, and leave out damaged files. Reads the files if necessary."""
+        with self._guard:
+            looks = [self._read_one(file).look for file in files]
+        return [file | {"look": look} for file, look in zip(files, looks, strict=True) if isinstance(look, Look)]
+
+    @property
+    def damaged(self) -> dict[str, Damage]:
+        """The files that are known to have no picture."""
+        return {name: look for name, look in self._looks.items() if isinstance(look, Damage)}
+
+    def set_damaged(self, name: str, damage: Damage) -> None:
+        """Record a damage that only decoding the whole file has shown. It counts until the file changes."""
+        with self._guard:
+            if file := next((file for file in self._files.latest if file["name"] == name), None):
+                self._read[name], self._finished = self._read_one(file)._replace(look=damage), None
 
     def _update(self) -> bool:
         """Return whether all files have been read."""
@@ -67,25 +100,32 @@ class Chronology:
         is_complete = self._read_some(listing)
         self._finished = listing if is_complete else None
         self._read = {file["name"]: self._read[file["name"]] for file in listing if file["name"] in self._read}
-        found = {name: capture for name, (_, capture) in self._read.items() if capture}
+        found = {name: read.capture for name, read in self._read.items() if read.capture}
         moments = {file["name"]: Moment(file["time"], None) for file in listing} | _moments_of(found)
+        looks = {name: read.look for name, read in self._read.items()}
         self._revision += 1
         self._revisions = {
-            name: self._revisions[name] if moment == self._moments.get(name) else self._revision
+            name: self._revisions[name]
+            if (moment, looks.get(name)) == (self._moments.get(name), self._looks.get(name))
+            else self._revision
             for name, moment in moments.items()
         }
-        self._moments = moments
+        self._moments, self._looks = moments, looks
         return is_complete
 
     def _read_some(self, listing: list[dict[str, Any]]) -> bool:
         end = time.monotonic() + _READ_SLICE_SECONDS
         for file in reversed(listing):  # the newest files are most likely on the first screen
-            name = file["name"]
-            if name not in self._read or self._read[name][0] != file:
-                self._read[name] = (file, read_capture_time(self._files.folder / name, file["time"]))
-                if time.monotonic() > end:
-                    return False
+            if self._read.get(file["name"]) is not self._read_one(file) and time.monotonic() > end:
+                return False
         return True
+
+    def _read_one(self, file: dict[str, Any]) -> _Read:
+        read = self._read.get(file["name"])
+        if read is None or read.file != file:
+            path = self._files.folder / file["name"]
+            read = self._read[file["name"]] = _Read(file, read_capture_time(path, file["time"]), read_look(path))
+        return read
 
 
 def _offset_of(moment: datetime) -> int:

@@ -1,7 +1,9 @@
-// The hearts of all guests. Each is a key "UUID NAME" in a map of the state.
+// The hearts of all guests. Each is a key "UUID KEY" in a map of the state: see hearts.py.
 import { format, t } from "./page.js";
 import { countAsPerson } from "./zyre-devices.js";
-import { write } from "./zyre-kit.js";
+import { actsOn, write } from "./zyre-kit.js";
+
+/** @typedef {import("./zyre-previews.js").Photo} Photo */
 
 export class Hearts {
   /** @type {ReadonlyMap<string, number>} */
@@ -9,17 +11,20 @@ export class Hearts {
   #lastTapped = "";
   #room;
   #given;
+  #times;
   #onConfirmed;
 
   /**
    * @param {import("./zyre.js").Room} room
    * @param {import("./zyre.js").StateMap<boolean>} given
+   * @param {import("./times.js").Times} times
    * @param {boolean} isOffered
    * @param {() => void} onConfirmed
    */
-  constructor(room, given, isOffered, onConfirmed) {
+  constructor(room, given, times, isOffered, onConfirmed) {
     this.#room = room;
     this.#given = given;
+    this.#times = times;
     this.#onConfirmed = onConfirmed;
     this.isOffered = isOffered;
   }
@@ -28,30 +33,33 @@ export class Hearts {
     this.#counts = this.#given.tally.data.names;
   }
 
-  /** @param {string} name */
-  count(name) {
-    return this.#counts.get(name) ?? 0;
+  /** @param {Photo} photo */
+  count(photo) {
+    return this.#counts.get(this.#times.keyOf(photo)) ?? 0;
   }
 
-  /** @param {string} name */
-  async toggle(name) {
-    const key = `${this.#room.uuid} ${name}`;
-    this.#lastTapped = name;
-    countAsPerson(this.#room);
-    await this.#given.set({ [key]: this.#given.data[key] ? undefined : true });
-    this.#onConfirmed();
-  }
-
-  /** @param {HTMLElement} button @param {string} name */
-  draw(button, name) {
+  /** @param {HTMLElement} button @param {Photo} photo @param {string} place tells when the button has moved */
+  draw(button, photo, place) {
     button.hidden = !this.isOffered;
     if (button.hidden) return;
-    const count = this.count(name);
-    const isGiven = `${this.#room.uuid} ${name}` in this.#given.data;
+    const key = this.#times.keyOf(photo);
+    const count = this.count(photo);
+    const isGiven = `${this.#room.uuid} ${key}` in this.#given.data;
+    actsOn(button, `${place} ${key}`);
     write(button, count ? format.number(count) : "");
+    button.onclick = () => key && this.#toggle(key);
     button.dataset.icon = isGiven ? "heart-filled" : "heart";
     button.ariaPressed = `${isGiven}`;
-    button.ariaLabel = t("hearts", { count, name });
-    button.classList.toggle("unsure", this.#room.unsent > 0 && name === this.#lastTapped);
+    button.ariaLabel = t("hearts", { count, name: photo.name });
+    button.classList.toggle("unsure", this.#room.unsent > 0 && key === this.#lastTapped);
+  }
+
+  /** @param {string} key */
+  async #toggle(key) {
+    const own = `${this.#room.uuid} ${key}`;
+    this.#lastTapped = key;
+    countAsPerson(this.#room);
+    await this.#given.set({ [own]: this.#given.data[own] ? undefined : true });
+    this.#onConfirmed();
   }
 }

@@ -26,7 +26,6 @@ export class Order {
     this.#times = times;
     this.#since = since;
     this.#choose(remembered(STORED));
-    find("#orders").hidden = !hearts.isOffered;
     for (const choice of ["best", "newest"]) {
       find(`#${choice}`).onclick = () => {
         remembered(STORED, choice);
@@ -43,7 +42,7 @@ export class Order {
    */
   sort(photos, isOldestFirst = false) {
     const ranked = photos.map((photo) => {
-      const hearts = this.isBestFirst ? this.#hearts.count(photo.name) : 0;
+      const hearts = this.isBestFirst ? this.#hearts.count(photo) : 0;
       return { photo, hearts, taken: this.#times.of(photo)[0], arrival: this.#arrivalOf(photo) };
     });
     ranked.sort((one, other) => {

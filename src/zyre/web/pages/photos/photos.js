@@ -9,14 +9,14 @@ import { Times } from "./times.js";
 import { Viewer } from "./viewer.js";
 import { Wall } from "./wall.js";
 import { isTV } from "./zyre-devices.js";
-import { isStage, showCodes, sleep, stage, steady, trying, useStage, write } from "./zyre-kit.js";
+import { isCalm, isStage, showCodes, sleep, stage, steady, trying, useStage, write } from "./zyre-kit.js";
 import { photosOf } from "./zyre-previews.js";
 import { reported } from "./zyre-safari.js";
 import { inAddress } from "./zyre-values.js";
 
 /** @typedef {import("./zyre-previews.js").Photo} Photo */
 /**
- * @typedef {{hasHearts: boolean, own: string[], count?: number, since?: number, first?: Photo[],
+ * @typedef {{hasHearts: boolean, count?: number, since?: number, first?: Photo[],
  *   hasAllTimes?: boolean}} About
  */
 
@@ -28,42 +28,64 @@ const HEAD_START = 2;
 useStage({ scrolls: true });
 const room = /** @type {import("./zyre.js").Room & {download: string}} */ (await enter({ asks: false, crowd: true }));
 const [state, about] = await reported(Promise.all([room.state(), /** @type {Promise<About>} */ (room.call("about"))]));
-const own = new Set(about.own);
-const hearts = new Hearts(room, state.map("hearts"), about.hasHearts, draw);
 const times = new Times(room, about.first ?? [], about.hasAllTimes ?? false, planDraw);
+const hearts = new Hearts(room, state.map("hearts"), times, about.hasHearts, draw);
 const order = new Order(hearts, times, about.since ?? 0, () => draw(true));
 const bylines = new Bylines(room, state, times);
-const viewer = new Viewer(room, hearts, bylines, own, (name) => wall.reveal([name])?.focus({ preventScroll: true }));
-const selection = new Selection(room, () => wall.draw());
-const wall = new Wall(room, hearts, bylines, selection, (name) => viewer.show(name));
+const viewer = new Viewer(room, hearts, bylines, times, focusTile, expectChange);
+const selection = new Selection(allPhotos, () => wall.draw());
+const wall = new Wall(room, hearts, times, selection, (name) => viewer.show(name));
 const arrange = steady(draw);
 
 /** The top of the wall, until the whole list is there. */
 let first = about.first?.map((file) => ({ ...file, id: file.name, url: room.download + inAddress(file.name) }));
 let plannedDraw = 0;
+/** @type {{name: string, isListed: boolean} | undefined} this guest's own change, for which tiles move at once */
+let expected;
 /** @type {import("./slide-show.js").SlideShow | undefined} */
 let slideShow;
 
 const listed = () => first ?? times.known(photosOf(room));
 const isWholeList = () => !first && times.isComplete;
 
+async function allPhotos() {
+  await room.files.loaded;
+  await times.fetch(photosOf(room));
+  return times.known(photosOf(room));
+}
+
+/** @param {string} name */
+function focusTile(name) {
+  wall.reveal([name])?.focus({ preventScroll: true });
+}
+
+/** @param {string} name @param {boolean} isListed */
+function expectChange(name, isListed = true) {
+  expected = { name, isListed };
+  planDraw();
+}
+
 /** With `isForced`, tiles take their places although people touch the page. */
 function draw(isForced = false) {
   hearts.update();
   bylines.update();
   const sorted = order.sort(listed());
+  const isExpected = sorted.some(({ name }) => name === expected?.name) === expected?.isListed;
+  const isHeld = !isForced && !isExpected && !isCalm() && !wall.isEmpty;
   /** @type {Photo[]} */
-  const shown = arrange(sorted, isForced);
-  const present = shown.filter(({ isGone }) => !isGone);
+  const shown = arrange(sorted, !isHeld);
   const count = (first && about.count) || sorted.length;
+  if (isExpected) expected = undefined;
   find("#empty").hidden = shown.length > 0;
   find("#room").classList.toggle("is-empty", !shown.length);
-  for (const control of ["#views", "#select", "#all"]) find(control).hidden = !shown.length;
+  for (const control of ["#play", "#select", "#all"]) find(control).hidden = !shown.length;
+  find("#orders").hidden = !shown.length || !hearts.isOffered;
+  find("#trash").hidden = !room.page?.isHost && !bylines.hasAdded;
   find("#all").href = room.address("all");
   write(find("#count"), t("pictures", { count }));
-  selection.update(present, count);
-  wall.update(shown, count);
-  viewer.update(present);
+  selection.update(sorted, count);
+  wall.update(shown, { count, isHeld, hasDays: !order.isBestFirst });
+  viewer.update(sorted);
   if (slideShow?.isOpen) slideShow.update(order.sort(sorted, true), isWholeList());
 }
 
@@ -82,6 +104,12 @@ async function startSlideShow() {
   slideShow.start(order.sort(listed(), true), isWholeList());
 }
 
+async function openTrash() {
+  const { showRemovedPhotos } = await import("./zyre-removed-photos.js");
+  const texts = { title: t("trash"), restore: t("trash-restore"), version: t("trash-version") };
+  await showRemovedPhotos(room, { ...texts, kept: t("trash-kept"), empty: t("trash-empty") }, expectChange);
+}
+
 /** On a stage, all controls stand below the QR code, and the ZIP is offered only after "Select". A TV has no files. */
 function placeControls() {
   const bars = [find("#add"), find("#selecting")];
@@ -95,12 +123,13 @@ function placeControls() {
   document.body.classList.toggle("on-tv", isTV());
 }
 
-offerAdding(room, own, async (names) => {
+offerAdding(room, async (names) => {
   await times.fetch(photosOf(room));
   draw(true);
   if (!order.isBestFirst) wall.reveal(names);
 });
 find("#play").onclick = trying(startSlideShow);
+find("#trash").onclick = trying(openTrash);
 stage.addEventListener("change", placeControls);
 placeControls();
 showCodes(find("aside"));

@@ -6,185 +6,210 @@ a guest saves pictures, Chrome's share sheet takes ten at a time, and a file of 
 
 from __future__ import annotations
 
-import os
-import shutil
+import re
 import threading
 import time
-from collections import Counter
-from pathlib import Path
-from typing import Final, NamedTuple
+from collections.abc import Callable
+from contextlib import suppress
+from functools import lru_cache
+from pathlib import Path, PurePosixPath
+from typing import Final
 
 from starlette.responses import Response, StreamingResponse
 
-from zyre.files.landing import take_name
 from zyre.state.shared import blind
-from zyre.support.disk.busy_files import rename_file
+from zyre.support.folders.litter import remove_if_empty
+from zyre.support.folders.walk import files_in
 from zyre.support.plain_text import counted
 from zyre.web.files.media.archive import archive
-from zyre.web.files.media.place_removal.any_file import SIDECAR
+from zyre.web.files.media.previews import FILMS, PICTURES, Previews
 from zyre.web.files.shared_folder import SharedFolder, Sharing
+from zyre.web.files.twins import files_of
 from zyre.web.pages.films.conversion import format_of, serve_streams
 from zyre.web.pages.folder_obstacle import folder_obstacle
 from zyre.web.pages.photos.arrivals import Arrivals
 from zyre.web.pages.photos.bylines import Bylines
 from zyre.web.pages.photos.chronology import Chronology
 from zyre.web.pages.photos.first_screen import first_files
+from zyre.web.pages.photos.hearts import Hearts
+from zyre.web.pages.photos.looks import damage_in, key_of
 from zyre.web.pages.photos.other_computers import share_with_paired
-from zyre.web.pages.preview_call import serve_previews
+from zyre.web.pages.preview_call import preview_answer
 from zyre.web.pages.related_sites import RelatedSites
-from zyre.web.pages.results import make_home_folder, save_results
+from zyre.web.pages.removed_photos import RemovedPhotos
+from zyre.web.pages.results import home_folder, make_home_folder, save_results
 from zyre.web.site.page import Caller, Page, Refusal
+from zyre.web.site.page_trash import new_ticket
 
 __all__ = ["start"]
 
-#: The folder for removed pictures. It is deleted when the page ends, so it must differ from the trash that FILEMQ or
-#: ``zyre receive`` may keep in the same folder.
-_TRASH: Final = ".zyre-removed"
-#: Seconds for which the removal of a picture can be undone. Pages offer "undo" for ten seconds; the rest allows for a
-#: slow network.
-_UNDO_TIMEOUT: Final = 20.0
-#: Seconds between two writes of the queued bylines (author and time). A new picture takes about as long to load.
-_BYLINE_DELAY: Final = 0.5
+#: The wall also shows JPEG and HEIF files with rare endings.
+_ENDINGS: Final = (*PICTURES, ".jfif", ".jpe", ".mpo", ".hif", *FILMS)
+#: Folders in which cameras and programs keep thumbnails, or pictures that their users have hidden or deleted.
+_INTERNAL_FOLDERS: Final = re.compile(
+    r"THMBNL|AVCHDTN|@eaDir|@Recycle|\#recycle|\#snapshot|__MACOSX|.*\.(photoslibrary|lrdata|lrlibrary)", re.IGNORECASE
+)
+#: Number of subfolders for which we cache whether guests may see them.
+_MAX_CACHED_FOLDERS: Final = 4096
+#: Number of subfolders that the terminal names at the start.
+_MAX_NAMED_FOLDERS: Final = 10
+#: The folder in which version 1.1 kept removed pictures for a few seconds. After a crash, they stayed there.
+_FORMER_TRASH: Final = ".zyre-removed"
 #: Seconds between two short periods in which we read capture times before any page asks for them.
 _READ_AHEAD_INTERVAL: Final = 2.0
+#: A damaged file is named in the terminal only after this many seconds without a change. A camera may still write it.
+_QUIET_PERIOD: Final = 2.0
 
 
 def start(
-    page: Page, folder: Path | None = None, group: str = "PHOTOS", hearts: bool = False, out: Path | None = None
+    page: Page,
+    folder: Path | None = None,
+    group: str = "PHOTOS",
+    hearts: bool = False,
+    out: Path | None = None,
+    inbox: Path | None = None,
 ) -> None:
-    """Show the files in ``folder``. With ``hearts``, guests can vote for pictures, and the folder is synchronized with
-    paired computers that use the same ``group``. Raises InvalidConfig."""
+    """Show the pictures in ``folder`` and its subfolders, but not the phones' private folders in ``inbox``. With
+    ``hearts``, guests can vote for pictures, and the folder is synchronized with paired computers that use the same
+    ``group``. Raises InvalidConfig."""
     page.group, page.stores_state = group, True
-    sharing = Sharing(hides_place=True, keeps_one_copy=True, may_be_locked=not hearts)
-    files = page.share(folder or make_home_folder("Photos"), sharing)
+    folder = folder or make_home_folder("Photos")
+    sharing = Sharing(
+        is_deep=True,
+        skips=_skipped_folders(folder, inbox or home_folder("Inbox")),
+        endings=_ENDINGS,
+        hides_place=True,
+        keeps_one_copy=True,
+        may_be_locked=not hearts,
+    )
+    files = page.share(folder, sharing)
     files.look()
     # The link to a party's wall must not open the owner's other walls, unless the options say that they are one.
     RelatedSites(page, "Photos" if hearts or group != "PHOTOS" else files.folder.resolve().name)
-    since = max((file["changed"] for file in files.latest), default=0.0)
-    bylines = Bylines(blind(page.state), files.folder)
-    page.on_end(bylines.write)
-    page.every(_BYLINE_DELAY, bylines.write)
-    wall = _Wall(page, files.folder, bylines)
-    chronology = Chronology(files)
-    page.every(_READ_AHEAD_INTERVAL, chronology.update)
-    for function in (wall.remove, wall.restore, wall.all, bylines.sign, chronology.times):
+    wall = _Wall(page, files, sharing, hearts)
+    for function in (wall.about, wall.preview, wall.film, wall.all, wall.remove, wall.restore):
         page.call(function)
-    serve_previews(page)
+    for call in (wall.bylines.sign, wall.chronology.times, wall.removed.removed, wall.removed.removed_preview):
+        page.call(call)
     serve_streams(page)
-
-    @page.call
-    def about(guest: Caller) -> dict[str, object]:
-        moments, has_all_times = chronology.update()
-        first = first_files(files.latest, moments, _count_hearts(page) if hearts else {}, since)
-        return {
-            "hasHearts": hearts,
-            "own": wall.added_by(guest),
-            "count": len(files.latest),
-            "since": since,
-            "first": first,
-            "hasAllTimes": has_all_times,
-        }
-
-    @page.call
-    def film(guest: Caller, name: str) -> dict[str, bool]:
-        return format_of(page.file(name))
-
-    page.on_file = wall.on_file
-    page.status = lambda: counted(len(files.latest), "picture") if files.latest else ""
+    page.every(_READ_AHEAD_INTERVAL, wall.read_ahead)
+    # The note of a picture is its guest's right to remove it, so it is stored before the upload is confirmed.
+    page.on_file, files.before_answer = wall.bylines.add, wall.bylines.write
+    page.status = lambda: counted(wall.count, "picture") if wall.count else ""
     page.obstacle = lambda: folder_obstacle(files.folder)
+    page.on_link = lambda url: _name_subfolders(page, files)
     page.keep(Arrivals(page.node, group, files))
     page.node.join(group)
-    page.on_end(lambda: shutil.rmtree(files.folder / _TRASH, ignore_errors=True))
-    page.every(1, wall.empty_trash)
     if hearts:
-        _start_hearts(page, files, out)
+        share_with_paired(page, files)
+        save_results(page, out, ("picture", "hearts"), lambda: wall.hearts.counts().most_common())
 
 
-def _start_hearts(page: Page, files: SharedFolder, out: Path | None) -> None:
-    # Open the map now, so that other computers receive the stored hearts even before a phone opens the page.
-    page.state.map("hearts")
-    share_with_paired(page, files)
+def _skipped_folders(folder: Path, inbox: Path) -> Callable[[str], bool]:
+    root, private = folder.resolve(), inbox.resolve()
+    has_inbox = private.is_relative_to(root)
 
-    def rows() -> list[tuple[str, int]]:
-        names = {file["name"] for file in files.latest}
-        return [(name, count) for name, count in _count_hearts(page).most_common() if name in names]
+    @lru_cache(_MAX_CACHED_FOLDERS)
+    def skips(subfolder: str) -> bool:
+        is_internal = any(map(_INTERNAL_FOLDERS.fullmatch, PurePosixPath(subfolder).parts))
+        # Ignore the case of letters, as many disks do.
+        return is_internal or (has_inbox and Path(str(root / subfolder).lower()).is_relative_to(str(private).lower()))
 
-    save_results(page, out, ("picture", "hearts"), rows)
-
-
-def _count_hearts(page: Page) -> Counter[str]:
-    return Counter(key.partition(" ")[2] for key in sorted(page.state.map("hearts")))
+    return skips
 
 
-class _Removed(NamedTuple):
-    """A file in the trash."""
-
-    path: Path
-    owner: str
-    until: float
-    byline: object
+def _name_subfolders(page: Page, files: SharedFolder) -> None:
+    """Tell the host that guests see more than a file manager shows of the folder."""
+    if folders := sorted({file["name"].partition("/")[0] for file in files.latest if "/" in file["name"]}):
+        names = ", ".join(folders[:_MAX_NAMED_FOLDERS]) + ", ..." * (len(folders) > _MAX_NAMED_FOLDERS)
+        page.report("subfolders", f"Guests also see the pictures in {names}", folders=folders)
 
 
 class _Wall:
-    """Removes and restores pictures. It records which guest added each file, because a guest may remove only its
-    own."""
+    """The calls of the page."""
 
-    def __init__(self, page: Page, folder: Path, bylines: Bylines | None = None) -> None:
-        self._page, self._folder = page, folder
-        self._bylines = bylines or Bylines({}, folder)
-        self._owners: dict[str, str] = {}
-        self._removed: dict[str, _Removed] = {}
+    def __init__(self, page: Page, files: SharedFolder, sharing: Sharing, has_hearts: bool) -> None:
+        self._page, self._files, self._folder, self._has_hearts = page, files, files.folder, has_hearts
+        self._since = max((file["changed"] for file in files.latest), default=0.0)
+        self._previews, self._trash = Previews(page.data / "previews"), page.trash(files.folder)
         self._guard = threading.Lock()
+        self.chronology = Chronology(files)
+        self.bylines, self.hearts = Bylines(blind(page.state), files.folder), Hearts(blind(page.state), files)
+        self.removed = RemovedPhotos(self._trash, sharing, self._previews, lambda guest: guest.uuid)
+        self.bylines.upgrade()
+        self.hearts.upgrade()
+        with suppress(OSError):  # a write-protected memory card can still be viewed
+            self._empty_former_trash()
 
-    def on_file(self, guest: Caller, name: str) -> None:
-        """Note the owner of a new file."""
-        self._owners[name] = guest.uuid
-        self._bylines.add(guest, name)
+    def _empty_former_trash(self) -> None:
+        for path in files_in(self._folder / _FORMER_TRASH, is_deep=True):
+            self._trash.adopt(path, path.name, ticket=new_ticket(""))
+            remove_if_empty(path.parent)
+        remove_if_empty(self._folder / _FORMER_TRASH)
 
-    def added_by(self, guest: Caller) -> list[str]:
-        """Return the files that a guest has added."""
-        return [name for name, owner in tuple(self._owners.items()) if owner == guest.uuid]
+    @property
+    def count(self) -> int:
+        """The number of pictures on the wall."""
+        return max(0, len(self._files.latest) - len(self.chronology.damaged))
+
+    def read_ahead(self) -> None:
+        """Read some of the new files, and name the damaged ones in the terminal."""
+        self.chronology.update()
+        damaged, settled = self.chronology.damaged, time.time() - _QUIET_PERIOD
+        for file in self._files.latest if damaged else ():
+            if file["name"] in damaged and file["changed"] < settled:
+                self._page.unreadable(file["name"], damaged[file["name"]].cause)
+
+    def about(self, guest: Caller) -> dict[str, object]:
+        """Return what a page needs for its first screen."""
+        moments, has_all_times = self.chronology.update()
+        first = first_files(self._files.latest, moments, self.hearts.counts() if self._has_hearts else {}, self._since)
+        return {
+            "hasHearts": self._has_hearts,
+            "first": self.chronology.with_looks(first),
+            "count": self.count,
+            "since": self._since,
+            "hasAllTimes": has_all_times,
+        }
+
+    def preview(self, guest: Caller, name: str, large: bool = False) -> Response:
+        """Return a small picture. If the file turns out to be damaged, it leaves the wall."""
+        try:
+            return preview_answer(self._page, self._previews, self._page.file(name), name, large)
+        except Refusal as refusal:
+            if refusal.code == "unreadable" and (damage := damage_in(refusal.values["cause"])):
+                self.chronology.set_damaged(name, damage)
+            raise
+
+    def film(self, guest: Caller, name: str) -> dict[str, bool]:
+        """Return what a page must know to choose between a film and its conversion."""
+        return format_of(self._page.file(name))
 
     def all(self, guest: Caller) -> Response:
         """Return all files as an archive."""
-        assert self._page.files is not None
-        paths = [self._folder / file["name"] for file in self._page.files.files()]
-        # The archive lists the files that were left out. List only sidecar files, because guests must not learn the
-        # names of private files and subfolders.
-        sidecars = {name: why for name, why in self._page.files.unlisted.reasons.items() if why == SIDECAR}
-        pieces = archive(paths, sidecars, self._page.files.withheld.add)
+        pieces = archive(self._folder, [file["name"] for file in self._files.files()], self._files.withheld.add)
         headers = {"Content-Disposition": 'attachment; filename="photos.zip"'}
         return StreamingResponse(pieces, media_type="application/zip", headers=headers)
 
-    def remove(self, guest: Caller, name: str) -> str:
-        """Move a file to the trash, and return a ticket with which ``restore`` can bring it back."""
+    def remove(self, guest: Caller, name: str, key: str = "") -> str:
+        """Move a picture to the trash, and return a ticket with which ``restore`` brings it back. ``key`` is that of
+        the picture that the guest sees."""
         with self._guard:
-            path, ticket = self._page.file(name), os.urandom(8).hex()
-            if not guest.is_host and self._owners.get(name) != guest.uuid:
+            path, present, ticket = self._page.file(name), key_of(self._folder, name), new_ticket(guest.uuid)
+            if key and key != present:
+                raise Refusal("This file is not there any more.", code="file-gone")
+            if not guest.is_host and not self.bylines.is_author(guest, present):
                 raise Refusal("You can remove only pictures that you have added.", code="not-your-picture")
-            # Other users of this computer must not read the trash, because the picture may come from a private album.
-            (trash := self._folder / _TRASH / ticket).mkdir(0o700, parents=True)
-            byline = self._bylines.note_of(name)
-            rename_file(path, moved := trash / path.name)
-            self._removed[ticket] = _Removed(
-                moved, self._owners.pop(name, ""), time.monotonic() + _UNDO_TIMEOUT, byline
-            )
-            self._bylines.replace(name, None)
+            # Guests cannot add raw files, so one with the stem of a guest's picture is the host's.
+            self._trash.remove_together(files_of(path, has_raw=guest.is_host), by=guest.name, ticket=ticket)
             return ticket
 
     def restore(self, guest: Caller, ticket: str) -> str:
-        """Bring a file back, and return its name."""
+        """Bring a picture back from the trash, and return its name."""
         with self._guard:
-            if (removed := self._removed.get(ticket)) is None or not removed.path.exists():
-                raise Refusal("Too late: this picture is deleted.", code="picture-deleted")
-            name = os.path.basename(take_name(str(removed.path), str(self._folder / removed.path.name)))
-            self._owners[name] = removed.owner
-            self._bylines.replace(name, removed.byline)
+            former, name = self.removed.restore(guest, ticket)
+            if name != former and (key := key_of(self._folder, name)):
+                former_key = key.removesuffix(name) + former
+                self.bylines.copy(former_key, key)
+                self.hearts.copy(former_key, key)
             return name
-
-    def empty_trash(self) -> None:
-        """Delete the files that were not brought back in time."""
-        with self._guard:
-            for ticket, removed in tuple(self._removed.items()):
-                if removed.until < time.monotonic():
-                    shutil.rmtree(self._removed.pop(ticket).path.parent, ignore_errors=True)

@@ -22,6 +22,9 @@ const LARGE_PAUSE = 3;
 /** Milliseconds for which a download stays in memory, because the browser may ask a question first. */
 const KEPT = 60_000;
 
+/** Returns a name without its folders. @param {string} name */
+export const shortName = (name) => name.slice(name.lastIndexOf("/") + 1);
+
 const sheetHint = () => (isApple ? t("sheet-apple") : t("sheet"));
 const downloadHint = () => (isApple ? t("downloads-apple") : t("downloads"));
 
@@ -37,7 +40,7 @@ function nextSheet(photos) {
 /** A picture in its full size, which iPhones save from the menu of a long touch. @param {Photo} photo */
 function originalOf({ name, url }) {
   const picture = isFilm(name) ? [] : [make("img", { loading: "lazy", alt: name, src: url })];
-  return make("li", {}, ...picture, make("a", { dir: "auto", href: url, download: name }, name));
+  return make("li", {}, ...picture, make("a", { dir: "auto", href: url, download: shortName(name) }, name));
 }
 
 /** One run of the dialog. Closing it stops the run. */
@@ -104,7 +107,7 @@ class Saving {
     try {
       const answer = await fetchSignedIn(url, { signal, method: size > MOST_BYTES ? "HEAD" : "GET" });
       const content = await answer.blob();
-      if (answer.ok) return new File([content], name, { type: content.type, lastModified: 1000 * time });
+      if (answer.ok) return new File([content], shortName(name), { type: content.type, lastModified: 1000 * time });
       if (content.type.startsWith("text/plain")) problem = explain((await content.text()).trim()) || t("not-sent");
     } catch {
       if (signal.aborted) return undefined;
@@ -153,7 +156,7 @@ class Saving {
     if (this.#stop.signal.aborted) return;
     write(find("#save-hint"), downloadHint());
     if (isApple) find("#originals").append(originalOf(photo));
-    make("a", { href, download: photo.name }).click();
+    make("a", { href, download: shortName(photo.name) }).click();
     this.#downloaded++;
     await sleep(pause);
   }

@@ -2,7 +2,6 @@
 import { find, t } from "./page.js";
 import { save } from "./saving.js";
 import { write } from "./zyre-kit.js";
-import { photosOf } from "./zyre-previews.js";
 
 /** Number of pictures above which people are asked first, because a slip of the finger would fill their phone. */
 const MANY = 200;
@@ -12,12 +11,12 @@ export class Selection {
   /** @type {Set<string>} */
   #names = new Set();
   #count = 0;
-  #room;
+  #allPhotos;
   #onChange;
 
-  /** @param {import("./zyre.js").Room} room @param {() => void} onChange */
-  constructor(room, onChange) {
-    this.#room = room;
+  /** @param {() => Promise<import("./zyre-previews.js").Photo[]>} allPhotos @param {() => void} onChange */
+  constructor(allPhotos, onChange) {
+    this.#allPhotos = allPhotos;
     this.#onChange = onChange;
     find("#select").onclick = () => this.#activate(true);
     find("#select-cancel").onclick = () => this.#activate(false);
@@ -46,8 +45,8 @@ export class Selection {
   }
 
   async #toggleAll() {
-    await this.#room.files.loaded;
-    this.#names = new Set(this.#names.size < this.#count ? photosOf(this.#room).map(({ name }) => name) : []);
+    const photos = await this.#allPhotos();
+    this.#names = new Set(this.#names.size < this.#count ? photos.map(({ name }) => name) : []);
     this.#draw();
     this.#onChange();
   }
@@ -72,8 +71,7 @@ export class Selection {
   }
 
   async #save() {
-    await this.#room.files.loaded;
-    const photos = photosOf(this.#room).filter(({ name }) => !this.#names.size || this.has(name));
+    const photos = (await this.#allPhotos()).filter(({ name }) => !this.#names.size || this.has(name));
     if (photos.length > MANY && !confirm(t("save-many", { count: photos.length }))) return;
     this.#activate(false);
     await save(photos);

@@ -1,8 +1,8 @@
 // One picture or film over the whole screen.
 import { filmPlayer, isFilm } from "./film.js";
 import { find, format, make, t } from "./page.js";
-import { isApple, save } from "./saving.js";
-import { isStage, onSwipe, toast, trying, write } from "./zyre-kit.js";
+import { isApple, save, shortName } from "./saving.js";
+import { actsOn, isStage, onSwipe, toast, trying, write } from "./zyre-kit.js";
 import { previewOf, whyUnseen } from "./zyre-previews.js";
 
 /** @typedef {import("./zyre-previews.js").Photo} Photo */
@@ -26,12 +26,14 @@ export const asRead = (step) => (format.isRightToLeft ? -step : step);
 
 /**
  * Lets the left and right arrows turn the picture in a dialog, as in the players of TVs: up and down lead to the
- * buttons above and below it, and only there do left and right move the focus.
+ * buttons above and below it, and only there do left and right move the focus. Down always leads to "Next", because
+ * the nearest button may be "Remove".
  * @param {HTMLElement} dialog
  * @param {HTMLElement} view
  * @param {(step: number) => void} turn
  */
 export function turnWithArrows(dialog, view, turn) {
+  const next = dialog.querySelector("[data-icon=forward]");
   dialog.addEventListener("keydown", (event) => {
     const { key, target, altKey, metaKey } = event;
     if (altKey || metaKey || !(target instanceof Element) || target instanceof HTMLVideoElement) return;
@@ -39,7 +41,10 @@ export function turnWithArrows(dialog, view, turn) {
     const step = { ArrowLeft: -1, ArrowRight: 1 }[key];
     if (step && !row) turn(asRead(step));
     else if (row && key === (row.matches(".top") ? "ArrowDown" : "ArrowUp")) view.focus();
-    else return;
+    else if (target === view && key === "ArrowDown" && next instanceof HTMLElement) {
+      document.documentElement.classList.add("zyre-remote");
+      next.focus();
+    } else return;
     event.preventDefault();
   });
 }
@@ -54,23 +59,30 @@ export class Viewer {
   /** @type {string[]} the order at the opening, which hearts do not change while people turn the pictures */
   #order = [];
   #name = "";
+  /** The key of the picture on the screen. */
+  #key = "";
+  /** Counts the pictures that were shown, so that the buttons also settle when one is opened again. */
+  #showings = 0;
   #room;
   #hearts;
   #bylines;
-  #own;
+  #times;
+  #onOwnChange;
 
   /**
    * @param {import("./zyre.js").Room} room
    * @param {import("./hearts.js").Hearts} hearts
    * @param {import("./bylines.js").Bylines} bylines
-   * @param {Set<string>} own the names of the files that this guest has added
+   * @param {import("./times.js").Times} times
    * @param {(name: string) => void} onClosed gets the picture that was shown last
+   * @param {(name: string, isListed: boolean) => void} onOwnChange is called after a removal or its undo
    */
-  constructor(room, hearts, bylines, own, onClosed) {
+  constructor(room, hearts, bylines, times, onClosed, onOwnChange) {
     this.#room = room;
     this.#hearts = hearts;
     this.#bylines = bylines;
-    this.#own = own;
+    this.#times = times;
+    this.#onOwnChange = onOwnChange;
     this.#dialog.onclose = () => {
       this.#view.replaceChildren();
       onClosed(this.#name);
@@ -81,7 +93,6 @@ export class Viewer {
     find("#close").onclick = () => this.#dialog.close();
     find("#before").onclick = () => this.#turn(-1);
     find("#after").onclick = () => this.#turn(1);
-    find("#viewer .heart").onclick = () => hearts.toggle(this.#name);
     find("#remove").onclick = trying(() => this.#remove());
     if (isApple) find("#save").onclick = this.#saveToGallery.bind(this);
   }
@@ -91,8 +102,9 @@ export class Viewer {
     this.#photos = photos;
     if (!this.#dialog.open) return;
     const photo = photos.find(({ name }) => name === this.#name);
-    if (photo) this.#drawMarks(photo);
-    else this.#dialog.close();
+    if (!photo) this.#dialog.close();
+    else if (this.#times.keyOf(photo) === this.#key) this.#drawMarks(photo);
+    else this.show(photo.name);
   }
 
   /** @param {string} name */
@@ -100,10 +112,11 @@ export class Viewer {
     const photo = this.#photos.find((one) => one.name === name);
     if (!photo) return;
     this.#name = name;
+    this.#key = this.#times.keyOf(photo);
+    this.#showings++;
     this.#view.replaceChildren(this.#contentOf(photo));
-    write(find("#title"), name);
-    Object.assign(find("#save"), { href: photo.url, download: name });
-    find("#remove").hidden = !this.#own.has(name) && !this.#room.page?.isHost;
+    write(find("#title"), shortName(name));
+    Object.assign(find("#save"), { href: photo.url, download: shortName(name) });
     this.#drawMarks(photo);
     if (this.#dialog.open) return;
     this.#order = this.#photos.map((one) => one.name);
@@ -113,7 +126,9 @@ export class Viewer {
 
   /** @param {Photo} photo */
   #drawMarks(photo) {
-    this.#hearts.draw(find("#viewer .heart"), photo.name);
+    this.#hearts.draw(find("#viewer .heart"), photo, `${this.#showings}`);
+    find("#remove").hidden = !this.#key || !(this.#bylines.isOwn(photo) || this.#room.page?.isHost);
+    actsOn(find("#remove"), `${this.#showings} ${find("#remove").hidden}`);
     this.#bylines.draw(find("#viewer .byline"), photo);
   }
 
@@ -154,8 +169,10 @@ export class Viewer {
   }
 
   async #remove() {
-    const ticket = await this.#room.call("remove", { name: this.#name });
-    const undo = async () => this.#own.add(await this.#room.call("restore", { ticket }));
+    const name = this.#name;
+    const ticket = await this.#room.call("remove", { name, key: this.#key });
+    const undo = async () => this.#onOwnChange(await this.#room.call("restore", { ticket }), true);
+    this.#onOwnChange(name, false);
     this.#dialog.close();
     toast(t("removed"), t("undo"), trying(undo));
   }

@@ -1,64 +1,95 @@
-// The grid of tiles. Only the rows around the screen exist; padding stands in for all others.
+// The tiles, in rows below the headings of their days. Only those around the screen exist.
 import { isFilm } from "./film.js";
-import { each, find, make } from "./page.js";
-import { isStage } from "./zyre-kit.js";
-import { previewOf, whyUnseen } from "./zyre-previews.js";
+import { layOut } from "./layout.js";
+import { each, find, format, make, t } from "./page.js";
+import { dayOf } from "./times.js";
+import { isStage, write } from "./zyre-kit.js";
+import { previewOf } from "./zyre-previews.js";
 
 /** @typedef {import("./zyre-previews.js").Photo} Photo */
+/** @typedef {import("./layout.js").Box} Box */
 
 /** Tiles that exist besides those on the screen, so that a quick swipe meets no gap. */
 const SPARE_TILES = 200;
+/** The existing tiles change after the page has scrolled by this many. */
+const SCROLL_STEP = 10;
+
+/** @param {number} day see `dayOf` */
+function dayText(day) {
+  const today = dayOf([Date.now() / 1000, null]);
+  if (day === today) return t("today");
+  if (day === today - 1) return t("yesterday");
+  const date = new Date(1970, 0, 1 + day);
+  const year = date.getFullYear() === new Date().getFullYear() ? undefined : "numeric";
+  return format.date(date, { weekday: "short", day: "numeric", month: "short", year });
+}
 
 export class Wall {
   /** @type {HTMLElement} */
   #list = find("#wall");
   /** @type {Photo[]} */
   #photos = [];
+  /** @type {Box[]} */
+  #boxes = [];
   #count = 0;
-  #firstRow = 0;
+  #hasDays = true;
+  #width = 0;
+  #start = 0;
   #room;
   #hearts;
-  #bylines;
+  #times;
   #selection;
   #onOpen;
 
   /**
    * @param {import("./zyre.js").Room} room
    * @param {import("./hearts.js").Hearts} hearts
-   * @param {import("./bylines.js").Bylines} bylines
+   * @param {import("./times.js").Times} times
    * @param {import("./selection.js").Selection} selection
    * @param {(name: string) => void} onOpen
    */
-  constructor(room, hearts, bylines, selection, onOpen) {
+  constructor(room, hearts, times, selection, onOpen) {
     this.#room = room;
     this.#hearts = hearts;
-    this.#bylines = bylines;
+    this.#times = times;
     this.#selection = selection;
     this.#onOpen = onOpen;
     this.#list.classList.toggle("hearts", hearts.isOffered);
-    addEventListener("scroll", () => this.#measure().firstRow !== this.#firstRow && this.draw(), { passive: true });
+    addEventListener("scroll", () => this.#range()[0] !== this.#start && this.draw(), { passive: true });
     addEventListener("resize", () => this.draw());
+    // A scrollbar takes some of the width. A change of size within the observer's call would be reported as an error.
+    new ResizeObserver(() => requestAnimationFrame(() => this.draw())).observe(this.#list);
     room.on("welcome", () => this.#retry());
   }
 
-  /** @param {Photo[]} photos @param {number} count of all pictures, also those that are not listed yet */
-  update(photos, count) {
-    this.#photos = photos;
-    this.#count = Math.max(count, photos.length);
+  get isEmpty() {
+    return !this.#photos.length;
+  }
+
+  /**
+   * @param {Photo[]} photos
+   * @param {{count: number, isHeld: boolean, hasDays: boolean}} options `count` includes the pictures that are not
+   *   listed yet. While the wall `isHeld`, `photos` begins with the present ones: they stay in place, and new ones wait.
+   */
+  update(photos, { count, isHeld, hasDays }) {
+    this.#count = count;
+    this.#hasDays = hasDays;
+    if (isHeld) this.#photos = photos.slice(0, this.#boxes.length);
+    else this.#arrange(photos);
     this.draw();
   }
 
   draw() {
-    const { columns, rowHeight, allRows, firstRow, endRow } = this.#measure();
-    const near = this.#photos.slice(firstRow * columns, endRow * columns);
-    const rowsBelow = allRows - firstRow - Math.ceil(near.length / columns);
-    this.#firstRow = firstRow;
-    this.#list.style.padding = `${firstRow * rowHeight}px 0 ${rowsBelow * rowHeight}px`;
+    if (this.#list.clientWidth !== this.#width) this.#arrange(this.#photos);
+    const [start, end] = this.#range();
+    this.#start = start;
     each(
       this.#list,
-      near,
-      ({ name }) => this.#makeTile(name),
-      (tile, photo) => this.#drawTile(tile, photo),
+      this.#photos
+        .slice(start, end)
+        .map((photo, index) => ({ id: photo.name, photo, box: this.#boxes[start + index] })),
+      ({ id }) => this.#makeTile(id),
+      (tile, { photo, box }) => this.#drawTile(tile, photo, box),
     );
   }
 
@@ -66,13 +97,12 @@ export class Wall {
   reveal(names) {
     const index = this.#photos.findIndex(({ name }) => names.includes(name));
     if (index < 0) return undefined;
-    const { columns, rowHeight, top } = this.#measure();
-    const row = Math.floor(index / columns);
-    const place = top + row * rowHeight;
-    const isInSight = place >= 0 && place + rowHeight <= innerHeight;
-    if (!isInSight) scrollTo(0, row ? scrollY + place - (innerHeight - rowHeight) / 2 : 0);
+    const { y, height } = this.#boxes[index];
+    const place = this.#top + y;
+    const isInSight = place >= 0 && place + height <= innerHeight;
+    if (!isInSight) scrollTo(0, y > this.#boxes[0].y ? scrollY + place - (innerHeight - height) / 2 : 0);
     this.draw();
-    return this.#list.children[index - this.#firstRow * columns]?.querySelector("button");
+    return this.#list.children[index - this.#start]?.querySelector("button");
   }
 
   /** Resolves when the pictures on the screen have loaded or failed. */
@@ -87,45 +117,84 @@ export class Wall {
     return Promise.all(awaited.map(ended));
   }
 
+  get #top() {
+    return this.#list.getBoundingClientRect().top;
+  }
+
+  /** Returns the index of the first tile that reaches below a height. @param {number} y */
+  #indexAt(y) {
+    const index = this.#boxes.findIndex((box) => box.y + box.height > y);
+    return index < 0 ? Math.max(0, this.#boxes.length - 1) : index;
+  }
+
+  /** Returns the indexes between which tiles must exist. */
+  #range() {
+    const top = this.#top;
+    const [first, last] = [this.#indexAt(-top), this.#indexAt(innerHeight - top)];
+    const start = Math.max(0, SCROLL_STEP * Math.floor((first - SPARE_TILES / 2) / SCROLL_STEP));
+    return [start, start + last - first + SPARE_TILES];
+  }
+
+  /** Gives each picture its place. If the page is scrolled, the picture at its top stays there. @param {Photo[]} photos */
+  #arrange(photos) {
+    const anchor = this.#top < 0 && this.#photos.length ? this.#indexAt(-this.#top) : -1;
+    const [name, before] = [this.#photos[anchor]?.name, this.#boxes[anchor]?.y];
+    const items = photos.map((photo) => ({
+      ratio: this.#times.ratioOf(photo),
+      day: this.#hasDays ? dayOf(this.#times.of(photo)) : undefined,
+    }));
+    const { boxes, height } = layOut(items, this.#measure());
+    const moved = boxes[photos.findIndex((photo) => photo.name === name)];
+    this.#photos = photos;
+    this.#boxes = boxes;
+    this.#list.style.height = `${height * Math.max(1, this.#count / (photos.length || 1))}px`;
+    if (moved && moved.y !== before && this.#hasDays) scrollBy(0, moved.y - before);
+  }
+
+  /** @returns {import("./layout.js").Sizes} */
   #measure() {
     const style = getComputedStyle(this.#list);
-    const { top, width } = this.#list.getBoundingClientRect();
-    const columns = style.gridTemplateColumns.split(" ").length;
-    const gap = Number.parseFloat(style.rowGap);
-    const rowHeight = ((width + gap) / columns - gap) / Number(style.getPropertyValue("--tile-ratio")) + gap;
-    const allRows = Math.ceil(this.#count / columns);
-    const spareRows = Math.ceil(SPARE_TILES / columns);
-    const rows = Math.ceil(innerHeight / rowHeight) + spareRows;
-    const firstRow = Math.max(0, Math.min(allRows - rows, Math.floor(-top / rowHeight - spareRows / 2)));
-    return { columns, rowHeight, top, allRows, firstRow, endRow: firstRow + rows };
+    const em = Number.parseFloat(style.fontSize);
+    /** @param {string} name */
+    const size = (name) => em * Number(style.getPropertyValue(name));
+    this.#width = this.#list.clientWidth;
+    return {
+      width: this.#width,
+      row: size("--row"),
+      gap: Math.round(size("--space")),
+      footer: size("--footer"),
+      heading: { width: size("--heading-width"), height: size("--heading") },
+    };
   }
 
   /** @param {string} name */
   #makeTile(name) {
     const onclick = () => (this.#selection.isActive ? this.#selection.toggle(name) : this.#onOpen(name));
     const open = make("button", { className: isFilm(name) ? "open film" : "open", onclick });
-    const heart = make("button", { className: "heart", onclick: () => this.#hearts.toggle(name) });
-    return make("li", {}, open, heart, make("p", { className: "byline" }));
+    return make("li", {}, make("h2"), open, make("button", { className: "heart" }));
   }
 
-  /** @param {HTMLElement} tile @param {Photo} photo */
-  #drawTile(tile, photo) {
-    const [open, heart] = Array.from(tile.querySelectorAll("button"));
+  /** @param {HTMLElement} tile @param {Photo} photo @param {Box} box */
+  #drawTile(tile, photo, { x, y, width, height, heading }) {
+    const [title, open, heart] = /** @type {HTMLElement[]} */ (Array.from(tile.children));
     const src = previewOf(this.#room, photo);
+    tile.style.cssText = `inset-inline-start: ${x}px; top: ${y}px; width: ${width}px; height: ${height}px`;
+    title.hidden = !heading;
+    title.style.width = `${heading?.width ?? 0}px`;
+    write(title, heading ? dayText(heading.day) : "");
     tile.classList.toggle("gone", Boolean(photo.isGone));
     if (tile.dataset.source !== src) {
       tile.dataset.source = src;
       const picture = make("img", { loading: "lazy", decoding: "async", alt: photo.name, src });
-      picture.onerror = async () => {
-        picture.replaceWith(make("bdi", {}, await whyUnseen(this.#room, photo.name)));
-        tile.classList.toggle("has-problem", !tile.querySelector("img"));
+      // A damaged file then leaves the wall. Any other keeps a plain tile, and the viewer says why.
+      picture.onerror = () => {
+        picture.replaceWith(make("span", { role: "img", "data-icon": "image", "aria-label": photo.name }));
+        this.#times.doubt(photo);
       };
-      tile.classList.remove("has-problem");
       open.replaceChildren(picture);
     }
     open.ariaPressed = this.#selection.isActive ? `${this.#selection.has(photo.name)}` : null;
-    this.#hearts.draw(heart, photo.name);
-    this.#bylines.draw(tile.children[2], photo);
+    this.#hearts.draw(heart, photo, `${x} ${y}`);
     heart.tabIndex = isStage() ? -1 : 0; // so that one press of an arrow is one tile; the viewer has a heart, too
     heart.classList.toggle("gone", this.#selection.isActive);
   }

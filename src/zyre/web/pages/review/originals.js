@@ -1,29 +1,30 @@
-// The dialog in which people keep or delete the originals of changed and deleted photos.
+// The dialog in which people keep the originals of changed photos, or move them to the trash.
 import { find, t } from "./page.js";
-import { trying, write } from "./zyre-kit.js";
+import { actsOn, trying, write } from "./zyre-kit.js";
 
 /** @param {import("./zyre.js").Room} room @param {import("./zyre.js").State<Record<string, any>>} state */
 export function offerOriginals(room, state) {
   const dialog = find("#confirming");
-  find("#waiting").onclick = () => dialog.showModal();
-  find("#later").onclick = () => dialog.close();
-  for (const call of ["confirm", "restore"]) {
-    find(`#${call}`).onclick = trying(() => {
-      dialog.close();
-      return room.call(call);
-    });
-  }
+  let openings = 0;
   const draw = () => {
-    const { data } = state;
-    const edited = Object.values(data).filter((marks) => marks.hasOriginal).length;
-    const deleted = data["/deleted"] ?? 0;
-    const count = edited + deleted;
-    find("#waiting").hidden = !edited && !deleted;
-    find("#restore").hidden = !deleted;
+    const count = Object.values(state.data).filter((marks) => marks.hasOriginal).length;
+    find("#waiting").hidden = !count;
     write(find("#waiting"), t("keep-or-delete", { count }));
     write(find("#confirm"), t("delete-originals", { count }));
-    write(find("#summary"), t("summary", { count: edited, deleted }));
+    write(find("#summary"), t("summary", { count }));
+    actsOn(find("#confirm"), `${openings} ${count}`);
+    actsOn(find("#later"), ""); // a double tap on it must not reach the stars behind the dialog
   };
+  find("#waiting").onclick = () => {
+    openings++;
+    draw();
+    dialog.showModal();
+  };
+  find("#later").onclick = () => dialog.close();
+  find("#confirm").onclick = trying(() => {
+    dialog.close();
+    return room.call("confirm");
+  });
   state.subscribe(draw);
   addEventListener("zyre-language", draw);
 }

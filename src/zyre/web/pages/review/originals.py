@@ -1,24 +1,23 @@
-"""Changes and deletes the photos of a review, and keeps their originals until the changes are confirmed.
+"""Changes and deletes the photos of a review, and keeps the originals of changed photos until they are confirmed.
 
     .zyre-originals/edited/NAME             the photo before its first change
+    .zyre-originals/checks/HASH             the digest of an original, and those of its edits
+    .zyre-originals/replaced/TICKET/NAME    a changed photo, on its way to the trash
+
+An original belongs to a content, not to a name. If it has no check, its edits are unknown: an earlier version has
+stored it, or ``zyre trash`` has restored it. A damaged original replaces nothing, and stays as ``PHOTO.damaged``.
+
+Up to version 1.1, deleted photos were kept here, too. We move them to the trash:
+
     .zyre-originals/deleted/TICKET/NAME     a deleted photo
-    .zyre-originals/attached/TICKET/        its "original" and its sidecars, so that its name is free for a new photo:
-                                            PHOTO.jpg.xmp as "sidecar", others with "sidecar" in place of their stem
-    .zyre-originals/replaced/TICKET/NAME    a photo that may not be the result of its original
-    .zyre-originals/checks/HASH             the digest of one of these files, and those of the edits of an original
-
-An original belongs to a content, not to a name. An original that an earlier version has stored has no check, so its
-edits are unknown. A check is written before its file, so a crash leaves no file without one.
-
-``PHOTO.xmp`` stays when its photo is deleted, if a raw file has that name, too. A damaged original replaces nothing,
-and stays as ``PHOTO.damaged``, also when the originals are deleted.
+    .zyre-originals/attached/TICKET/        its "original" and its sidecars: PHOTO.jpg.xmp as "sidecar", and others with
+                                            "sidecar" in place of their stem
 """
 
 from __future__ import annotations
 
 import logging
 import os
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from hashlib import sha256
@@ -34,13 +33,16 @@ from zyre.support.disk.syncing import sync_folder, write_file
 from zyre.support.disk.user_files import read_user_file
 from zyre.support.folders.litter import remove_if_empty
 from zyre.support.folders.walk import Walk, files_in
+from zyre.web.files.twins import files_of
 from zyre.web.pages.review.edits import is_readable
 from zyre.web.pages.review.other_writers import read_settled, replace_unchanged
-from zyre.web.pages.review.stars import sidecar_of, sidecars_only_of
 from zyre.web.site.page import Refusal
+from zyre.web.site.page_trash import PageTrash, new_ticket
 
-__all__ = ["Originals"]
+__all__ = ["OWNER", "Originals"]
 
+#: The owner of a review's removals in the trash. All of its guests may restore them.
+OWNER: Final = "review"
 _TITLE: Final = "zyre original 1"
 _REMEDY: Final = "Take the photo from the camera or a backup"
 
@@ -48,35 +50,48 @@ _log = logging.getLogger("zyre")
 
 
 class Originals:
-    """The originals of the photos in ``folder``. One thread at a time may use it. The methods raise OSError and
-    Refusal."""
+    """The originals of the photos in the folder of ``trash``. One thread at a time may use it. The methods raise
+    OSError and Refusal."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder, self.root = folder, folder / ".zyre-originals"
-        self._edited, self._deleted = self.root / "edited", self.root / "deleted"
+    def __init__(self, trash: PageTrash) -> None:
+        self._trash, self._folder, self.root = trash, trash.folder, trash.folder / ".zyre-originals"
+        self._edited = self.root / "edited"
         with suppress(OSError):  # a write-protected memory card can still be viewed
-            self._adopt()
+            self._upgrade()
 
-    def _adopt(self) -> None:
-        """Upgrade the files that earlier versions have stored: write their missing checksums, and move the original of
-        each deleted photo out of ``edited``, where those versions left it."""
-        for kept in self.edited + self.deleted:
+    def _upgrade(self) -> None:
+        """Move the photos that earlier versions have deleted to the trash, and write the missing checks."""
+        for kept in reversed(_files_in(self.root / "deleted")):
+            self._trash_deleted(kept)
+        for kept in _files_in(self.root / "replaced"):
+            self._trash_version(kept, kept.relative_to(self.root / "replaced").as_posix().partition("/")[2], "")
+        for kept in self.edited:
             if not self._check_of(kept).exists():
                 self._write_check(kept, [_digest(read_user_file(kept))])
-        for kept in reversed(self.deleted):
-            ticket, name = self._ticket_and_name(kept)
-            if not (self._folder / name).exists():
-                self._move(self._edited / name, self._attached(ticket, "original"))
+        self._remove_empty_folders()
+
+    def _trash_deleted(self, kept: Path) -> None:
+        number, _, name = kept.relative_to(self.root / "deleted").as_posix().partition("/")
+        name, attached = name or number, self.root / "attached" / number
+        original = attached / "original"
+        if not original.exists() and not (self._folder / name).exists():
+            original = self._edited / name  # version 0.3 left it there
+        sidecars = [path for path in _files_in(attached) if path.name.startswith("sidecar")]
+        names = {path: _name_of_sidecar(path.name.removeprefix("sidecar"), name) for path in sidecars}
+        if self._verified(kept, f"{name} cannot be restored"):
+            names |= {original: (self._edited / name).relative_to(self._folder).as_posix(), kept: name}
+        else:
+            names[original] = name
+        # The photo goes last, so that the next start finds the rest if we are interrupted.
+        for path, former in names.items():
+            if self._verified(path, f"{name} is in the trash without its stars or its original"):
+                self._trash.adopt(path, former, ticket=f"{OWNER} {number}")
+                remove_file(self._check_of(path))
 
     @property
     def edited(self) -> list[Path]:
         """The originals of changed photos."""
         return _files_in(self._edited)
-
-    @property
-    def deleted(self) -> list[Path]:
-        """The deleted photos."""
-        return _files_in(self._deleted)
 
     def has(self, name: str) -> bool:
         """Whether a photo has an original."""
@@ -99,86 +114,51 @@ class Originals:
                 # photo is still the old one, and must still match its original.
                 self._write_check(original, [digest, _digest(old), _digest(new)])
             else:
-                self._keep_replaced(name)
+                self._trash_copy(name, "")
         try:
             replace_unchanged(path, old, new)
         finally:
             if original.samefile(path):
                 remove_file(original)
 
-    def revert(self, name: str) -> None:
-        """Put the original in the place of a changed photo."""
+    def revert(self, name: str, by: str = "") -> None:
+        """Put the original in the place of a changed photo, which goes to the trash."""
         path, original = self._folder / name, self._edited / name
-        _, *edits = self._require_original(name, current := read_settled(path))
-        if not edits:
-            text = f"the original of {name} was kept without a checksum; for now, the replaced photo is"
-            _log.warning("%s", f"{text} {self._keep_replaced(name)}")
+        self._require_original(name, current := read_settled(path))
+        self._trash_copy(name, by)
         replace_unchanged(path, current, read_user_file(original))
         remove_file(original)
         remove_file(self._check_of(original))
 
-    def delete(self, name: str) -> str:
-        """Move a photo and its sidecar files out of the folder. Returns a ticket with which ``restore`` brings them
-        back."""
-        path, ticket = self._folder / name, _new_ticket()
-        current, sidecars = read_settled(path), sidecars_only_of(path)
+    def delete(self, name: str, by: str = "") -> str:
+        """Move a photo to the trash, with its raw file, its sidecars and its original. Returns the removal's ticket."""
+        path, original, ticket = self._folder / name, self._edited / name, new_ticket(OWNER)
+        current, files = read_settled(path), files_of(path)
+        for twin in files[1:]:
+            read_settled(twin)  # a camera often writes the raw file last
         with suppress(Refusal):
             self._require_original(name, current)
-        self._write_check(self._deleted / ticket / name, [_digest(current)])
-        _rename(path, self._deleted / ticket / name)
-        self._move(self._edited / name, self._attached(ticket, "original"))
-        for sidecar in sidecars:
-            if not sidecar.is_symlink():
-                ending = "" if sidecar == sidecar_of(path) else sidecar.name.removeprefix(path.stem)
-                self._write_check(
-                    kept := self._attached(ticket, f"sidecar{ending}"), [_digest(read_user_file(sidecar))]
-                )
-                _rename(sidecar, kept)
+        self._trash.remove_together([*files, original], by=by, ticket=ticket)
+        remove_file(self._check_of(original))
         return ticket
 
-    def restore(self, wanted: str = "") -> tuple[list[str], list[str]]:
-        """Restore the deleted photo with the ticket ``wanted``, or all deleted photos if it is empty. Returns two lists
-        of names: the restored photos, and those of which the kept file was damaged."""
-        names, damaged = [], []
-        for kept in self.deleted:
-            ticket, name = self._ticket_and_name(kept)
-            if wanted not in ("", ticket):
-                continue
-            original = self._attached(ticket, "original")
-            self._verified(original, f"the changes of {name} cannot be reverted")
-            if not self._verified(kept, f"{name} is not brought back"):
-                damaged.append(name)
-                kept = original  # restore the unedited original instead, if there is one
-                if not original.exists():
-                    continue
-            names.append(name := self._bring_back(kept, self._folder / name))
-            if original.exists() and self.has(name):
-                # Another photo has used this name since the deletion, and has left its own original. Move that one out
-                # of the way.
-                self._release(name)
-            self._move(original, self._edited / name)
-            self._restore_sidecars(ticket, name)
-        return names, damaged
+    def on_restored(self, name: str) -> None:
+        """Tie the original that has come back from the trash with a photo to the content of that photo."""
+        if self.has(name) and not self._check_of(original := self._edited / name).exists():
+            self._write_check(original, [_digest(read_user_file(one)) for one in (original, self._folder / name)])
 
-    def _restore_sidecars(self, ticket: str, name: str) -> None:
-        path, loss = self._folder / name, f"{name} is back without its stars and notes"
-        for kept in _files_in(self._attached(ticket, "")):
-            if kept.name.startswith("sidecar") and self._verified(kept, loss):
-                ending = kept.name.removeprefix("sidecar")
-                self._bring_back(kept, path.with_name(path.stem + ending) if ending else sidecar_of(path))
-
-    def confirm(self) -> None:
-        """Make all changes final by deleting the kept files. Damaged files are not deleted. If another program has
-        changed a photo, its original is moved back into the folder under a free name."""
+    def confirm(self, by: str = "") -> None:
+        """Move all originals to the trash, except for damaged ones. If another program has changed a photo, its
+        original is moved back into the folder under a free name."""
         for original in self.edited:
             name = original.relative_to(self._edited).as_posix()
             with suppress(Refusal, FileNotFoundError, NotADirectoryError):
                 self._require_original(name, read_user_file(self._folder / name))
-        for path in _files_in(self.root):
-            remove_file(path)
-        with suppress(OSError):
-            for name in reversed(["", *dict(Walk(self.root))]):
-                remove_if_empty(self.root / name)
+            if original.exists():
+                self._trash_version(original, name, by)
+        for check in _files_in(self.root / "checks"):
+            remove_file(check)
+        self._remove_empty_folders()
 
     # -- kept files ---------------------------------------------------------------------------------------------------
 
@@ -226,27 +206,25 @@ class Originals:
             return []
         return check
 
-    def _keep_replaced(self, name: str) -> Path:
-        _duplicate(self._folder / name, kept := self.root / "replaced" / _new_ticket() / name)
-        return kept
+    def _trash_copy(self, name: str, by: str) -> None:
+        """Put the present version of a photo into the trash. The photo stays in its place."""
+        self.root.mkdir(0o700, exist_ok=True)
+        _duplicate(self._folder / name, kept := self.root / "replaced" / os.urandom(8).hex() / name)
+        self._trash_version(kept, name, by)
+        self._remove_empty_folders()
+
+    def _trash_version(self, kept: Path, name: str, by: str) -> None:
+        self._trash.adopt(kept, name, kind="replaced", by=by, ticket=new_ticket(OWNER))
+
+    def _remove_empty_folders(self) -> None:
+        with suppress(OSError):
+            for name in reversed(["", *dict(Walk(self.root))]):
+                remove_if_empty(self.root / name)
 
     def _bring_back(self, kept: Path, wanted: Path) -> str:
         _rename(kept, target := free_name(wanted))
         remove_file(self._check_of(kept))
         return target.relative_to(self._folder).as_posix()
-
-    def _move(self, kept: Path, target: Path) -> None:
-        if kept.is_file() and not target.exists():
-            self._write_check(target, self._read_check(kept))
-            _rename(kept, target)
-            remove_file(self._check_of(kept))
-
-    def _attached(self, ticket: str, kind: str) -> Path:
-        return self.root / "attached" / ticket / kind
-
-    def _ticket_and_name(self, kept: Path) -> tuple[str, str]:
-        ticket, _, name = kept.relative_to(self._deleted).as_posix().partition("/")
-        return ticket, name or ticket
 
     def _check_of(self, kept: Path) -> Path:
         return self.root / "checks" / _digest(os.fsencode(kept.relative_to(self.root).as_posix()))[:32]
@@ -265,9 +243,8 @@ def _digest(data: bytes) -> str:
     return sha256(data).hexdigest()
 
 
-def _new_ticket() -> str:
-    # The random part keeps tickets unique on Windows, where the clock often returns the same value twice.
-    return f"{time.time_ns():x}{os.urandom(2).hex()}"
+def _name_of_sidecar(ending: str, photo: str) -> str:
+    return os.path.splitext(photo)[0] + ending if ending else f"{photo}.xmp"
 
 
 def _files_in(folder: Path) -> list[Path]:

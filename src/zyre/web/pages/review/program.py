@@ -4,7 +4,9 @@ Each change is applied to the folder at once. The originals are kept until the c
 restart.
 
 The shared state has a key for each photo that has stars or an original; its value is called the photo's *marks*. The
-key ``/deleted`` has the number of deleted photos, and ``/unshown`` lists any pictures in formats that we cannot show.
+key ``/unshown`` lists any pictures in formats that we cannot show.
+
+A call that changes a photo can name the ``version`` that the guest sees: ``changed`` and ``size`` of its listing.
 """
 
 from __future__ import annotations
@@ -20,16 +22,19 @@ from typing import Any, Final
 from zyre.state.shared import blind
 from zyre.support.folders.left_out import reason_of
 from zyre.support.plain_text import counted
-from zyre.web.files.media.previews import PICTURES
-from zyre.web.files.shared_folder import Sharing
+from zyre.web.files.media.endings import RAWS
+from zyre.web.files.media.previews import PICTURES, Previews
+from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.files.shared_listing import OTHER_KIND
 from zyre.web.pages.folder_obstacle import folder_obstacle
 from zyre.web.pages.preview_call import serve_previews
+from zyre.web.pages.removed_photos import RemovedPhotos
 from zyre.web.pages.results import make_home_folder
 from zyre.web.pages.review.edits import edited
-from zyre.web.pages.review.originals import Originals
+from zyre.web.pages.review.originals import OWNER, Originals
 from zyre.web.pages.review.outside_changes import OutsideChanges
-from zyre.web.pages.review.stars import read_stars, write_stars
+from zyre.web.pages.review.rated_photos import stars_of_this_photo
+from zyre.web.pages.review.stars import write_stars
 from zyre.web.pages.review.xmp import REJECTED
 from zyre.web.site.page import Caller, Page, Refusal
 
@@ -52,10 +57,12 @@ _SHARING: Final = Sharing(
 )
 #: Endings of picture formats that the page cannot show. Guests are told about these files, because they would miss
 #: them. Only the host learns the names of other skipped files.
-_UNSHOWN: Final = (
-    *(".dng", ".cr2", ".cr3", ".nef", ".arw", ".orf", ".raf", ".rw2", ".pef", ".hif"),
-    *(".psd", ".xcf", ".jxl", ".jp2", ".jfif", ".exr", ".tga", ".ppm", ".pgm"),
-)
+_UNSHOWN: Final = (*RAWS, ".hif", ".psd", ".xcf", ".jxl", ".jp2", ".jfif", ".exr", ".tga", ".ppm", ".pgm")
+#: Number of a photo's latest versions that a call may name, if only guests have changed it. The listing of a large
+#: folder takes seconds to follow.
+_MAX_OWN_VERSIONS: Final = 20
+
+type _Version = list[Any] | None
 
 
 def start(page: Page, folder: Path | None = None) -> None:
@@ -65,34 +72,38 @@ def start(page: Page, folder: Path | None = None) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     files = page.share(folder, _SHARING)
     files.files()
-    review = _Review(page, folder)
-    review.show_all([])
-    changes = OutsideChanges(files, review.marked)
-    review.follow(changes)
-    page.every(_READ_SLICE_SECONDS, lambda: review.follow(changes))
+    review = _Review(page, files)
+    review.follow()
+    page.every(_READ_SLICE_SECONDS, review.follow)
     page.every(1, lambda: review.name_unshown(files.unlisted.reasons))
-    for function in (
-        review.turn,
-        review.crop,
-        review.rate,
-        review.delete,
-        review.restore,
-        review.revert,
-        review.confirm,
-    ):
+    for function in (review.turn, review.crop, review.rate, review.delete, review.restore, review.revert):
         page.call(function)
+    for call in (review.confirm, review.removed.removed, review.removed.removed_preview):
+        page.call(call)
     serve_previews(page)
     page.status = lambda: counted(len(files.latest), "photo") if files.latest else ""
     page.obstacle = lambda: folder_obstacle(folder)
     page.on_end(review.report)
 
 
+def _version_of(path: Path) -> _Version:
+    try:
+        about = path.stat()
+    except FileNotFoundError:
+        return None
+    return [about.st_ctime, about.st_size]
+
+
 class _Review:
     """Applies the guests' changes to the photos in one folder, one change at a time."""
 
-    def __init__(self, page: Page, folder: Path) -> None:
-        self._page, self._folder, self._state = page, folder, blind(page.state)
-        self._originals = Originals(folder)
+    def __init__(self, page: Page, files: SharedFolder) -> None:
+        self._page, self._folder, self._state = page, files.folder, blind(page.state)
+        trash = page.trash(files.folder)
+        self._originals = Originals(trash)
+        self.removed = RemovedPhotos(trash, _SHARING, Previews(page.data / "previews"), lambda guest: OWNER)
+        self._changes = OutsideChanges(files, self.marked)
+        self._own_versions: dict[str, list[_Version]] = {}
         self._guard = threading.Lock()
 
     @property
@@ -100,11 +111,11 @@ class _Review:
         """The photos with marks in the state."""
         return [name for name in self._state.copy() if not name.startswith("/")]
 
-    def follow(self, changes: OutsideChanges) -> None:
+    def follow(self) -> None:
         """Update the shared state for photos that other programs have changed. Stops after ``_READ_SLICE_SECONDS``; the
         next call continues."""
         end = time.monotonic() + _READ_SLICE_SECONDS
-        while time.monotonic() < end and (names := changes.take(_PHOTOS_PER_BATCH)):
+        while time.monotonic() < end and (names := self._changes.take(_PHOTOS_PER_BATCH)):
             with self._guard:
                 self._show(names)
 
@@ -115,94 +126,97 @@ class _Review:
         if names != self._state.get("/unshown", []):
             self._state["/unshown"] = names
 
-    def show_all(self, names: list[str]) -> None:
-        """Update the shared state with the stars and originals of these photos, and with the number of deleted
-        photos."""
-        self._show(names)
-        self._state["/deleted"] = len(self._originals.deleted)
-
     def _show(self, names: list[str]) -> None:
+        """Update the shared state with the stars and originals of these photos."""
         for name in names:
-            marks = self._marks_of(name) if os.path.exists(self._folder / name) else {}
+            marks = self._marks_of(name)
             if not any(marks.values()):
                 self._state.pop(name, None)
             elif marks != self._state.get(name):
                 self._state[name] = marks
 
-    def _marks_of(self, name: str) -> dict[str, int]:
+    def _marks_of(self, name: str) -> dict[str, object]:
+        path, rated = self._folder / name, self._state.get(name, {}).get("rated")
+        of_raw = [self._folder / sidecar for sidecar in self._changes.sidecars_of_raw(name)]
         try:
-            stars = read_stars(self._folder / name)
+            stars, rated = stars_of_this_photo(path, of_raw, rated)
         except OSError as error:
             stars = 0
             self._page.unreadable(f"the stars of {name}", reason_of(error))
-        marks = {"stars": max(0, stars), "hasOriginal": self._originals.has(name)}
+        has_original = os.path.exists(path) and self._originals.has(name)
+        marks: dict[str, object] = {"stars": max(0, stars), "hasOriginal": has_original, "rated": rated}
         return marks | {"isRejected": True} if stars == REJECTED else marks
 
-    def turn(self, guest: Caller, name: str) -> None:
+    def turn(self, guest: Caller, name: str, version: _Version = None) -> None:
         """Turn a photo to the right."""
-        self._edit(name, None)
+        with self._changing(name, version):
+            self._originals.edit(name, lambda data: edited(data, None))
 
-    def crop(self, guest: Caller, name: str, box: list[Any]) -> None:
+    def crop(self, guest: Caller, name: str, box: list[Any], version: _Version = None) -> None:
         """Crop a photo; see ``edited``."""
         are_parts = len(box) == 4 and all(isinstance(part, int | float) and 0 <= part <= 1 for part in box)
         if not are_parts or box[0] >= box[2] or box[1] >= box[3]:
             raise Refusal("The frame must lie within the photo.", code="frame-outside")
-        self._edit(name, tuple(box))
+        # The frame fits only the version on which it was drawn.
+        with self._changing(name, version, is_exact=True):
+            self._originals.edit(name, lambda data: edited(data, tuple(box)))
 
     @contextmanager
-    def _changing(self, name: str) -> Iterator[Path]:
+    def _changing(self, name: str, version: _Version, *, is_exact: bool = False) -> Iterator[Path]:
         """Wrap a change of one photo: take the lock, yield the photo's path, and then update its entry in the shared
         state. The update also follows a Refusal, because a refused change may have moved the photo's original."""
         with self._guard:
             path = self._page.file(name)
             if path != self._folder / name:
                 raise Refusal("This file is not there any more.", code="file-gone")
+            versions, present = self._own_versions.get(name, []), _version_of(path)
+            if is_exact or versions[-1:] != [present]:
+                versions = [present]
+            if version is not None and version not in versions:
+                raise Refusal("This photo has just changed. Look at it again.", code="photo-changed")
             try:
                 yield path
+                if (new := _version_of(path)) != present:
+                    self._own_versions[name] = [*versions, new][-_MAX_OWN_VERSIONS:]
             finally:
-                self.show_all([name])
+                self._show([name])
 
-    def _edit(self, name: str, box: tuple[float, ...] | None) -> None:
-        with self._changing(name):
-            self._originals.edit(name, lambda data: edited(data, box))
-
-    def revert(self, guest: Caller, name: str) -> None:
+    def revert(self, guest: Caller, name: str, version: _Version = None) -> None:
         """Put the original in the place of a changed photo."""
-        with self._changing(name):
-            self._originals.revert(name)
+        with self._changing(name, version):
+            self._originals.revert(name, guest.name)
 
-    def rate(self, guest: Caller, name: str, stars: int) -> None:
+    def rate(self, guest: Caller, name: str, stars: int, version: _Version = None) -> None:
         """Give a photo 0 to 5 stars."""
-        with self._changing(name) as path:
+        with self._changing(name, version) as path:
             write_stars(path, min(5, max(0, stars)))
+            if (marks := self._state.get(name)) and marks.get("rated"):
+                self._state[name] = marks | {"rated": None}  # the sidecars are about this photo now
 
-    def delete(self, guest: Caller, name: str) -> str:
-        """Move a photo out of the folder, and return a ticket with which ``restore`` brings it back."""
-        with self._changing(name):
-            return self._originals.delete(name)
+    def delete(self, guest: Caller, name: str, version: _Version = None) -> str:
+        """Move a photo to the trash, and return a ticket with which ``restore`` brings it back."""
+        with self._changing(name, version):
+            return self._originals.delete(name, guest.name)
 
-    def restore(self, guest: Caller, ticket: str = "") -> list[str]:
-        """Bring back a deleted photo, or without a ticket all of them. Returns their names."""
+    def restore(self, guest: Caller, ticket: str) -> str:
+        """Bring a photo back from the trash, and return its name."""
         with self._guard:
-            names, damaged = self._originals.restore(ticket)
-            self.show_all(names)
-        if damaged:
-            folder, listed = self._originals.root.name, ", ".join(damaged)
-            sentence = f"Damaged, and kept in {folder}: {listed}."
-            raise Refusal(sentence, code="deleted-damaged", folder=folder, names=listed)
-        if not names:
-            raise Refusal("Too late: the originals were deleted.", code="originals-deleted")
-        return names
+            _, name = self.removed.restore(guest, ticket)
+            self._originals.on_restored(name)
+            self._show([name])
+            return name
 
     def confirm(self, guest: Caller) -> None:
-        """Delete the originals."""
+        """Move the originals to the trash."""
         with self._guard:
-            self._originals.confirm()
-            self.show_all([name for name in self.marked if self._state[name].get("hasOriginal")])
+            try:
+                self._originals.confirm(guest.name)
+            finally:
+                self._show([name for name in self.marked if self._state[name].get("hasOriginal")])
 
     def report(self) -> None:
         """If there are originals of unconfirmed changes, print their number and their folder."""
-        if count := len(self._originals.edited + self._originals.deleted):
+        if count := len(self._originals.edited):
             place = str(self._originals.root)
             sentence = f"{counted(count, 'original')} kept in {place}"
             self._page.report("originals", sentence, count=count, path=place)

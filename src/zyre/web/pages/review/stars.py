@@ -1,6 +1,7 @@
 """Reads and writes the star ratings of photos in the places that photo programs use, mainly XMP sidecar files.
 
 PHOTO.jpg.xmp    the *own* sidecar, as darktable and digiKam write it
+PHOTO.cr2.xmp    the own sidecar of the photo's raw file
 PHOTO.xmp        the *common* sidecar of all files with this stem, as Lightroom writes it for a raw file
 PHOTO.jpg        XMP or Exif in the photo, from a camera or Windows. It is only read
 """
@@ -8,6 +9,7 @@ PHOTO.jpg        XMP or Exif in the photo, from a camera or Windows. It is only 
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -17,14 +19,14 @@ from PIL.ExifTags import Base
 
 from zyre.support.disk.syncing import write_file
 from zyre.support.disk.user_files import open_user_file
-from zyre.support.folders.walk import Walk
 from zyre.web.files.media.previews import PICTURES, UNREADABLE, open_picture
 from zyre.web.files.media.reading import Unreadable
+from zyre.web.files.twins import raw_twins
 from zyre.web.pages.review.other_writers import read_settled, replace_unchanged
 from zyre.web.pages.review.xmp import rating_in, stars_of, stars_of_percent, with_rating
 from zyre.web.site.page import Refusal
 
-__all__ = ["read_stars", "sidecar_of", "sidecars_only_of", "write_stars"]
+__all__ = ["read_stars", "sidecar_of", "sidecars_of", "write_stars"]
 
 _ENDINGS: Final = (".xmp", ".XMP", ".Xmp")
 #: Bytes of a sidecar that are read. A long history of edits with masks takes a few megabytes.
@@ -36,26 +38,19 @@ def sidecar_of(path: Path) -> Path:
     return path.with_name(f"{path.name}.xmp")
 
 
-def sidecars_only_of(path: Path) -> list[Path]:
-    """Return the sidecar files that belong to this photo alone. PHOTO.xmp is left out if another file, such as a raw
-    file, has the same stem. Raises OSError."""
-
-    def is_sibling(name: str) -> bool:
-        return name != path.name and os.path.splitext(name)[0] == path.stem and not name.endswith(_ENDINGS)
-
-    common = _common(path)
-    is_alone = common and not any(Walk(path.parent, is_deep=False, links="kept", wants=is_sibling))
-    return _own(path) + (common if is_alone else [])
-
-
-def read_stars(path: Path) -> int:
-    """Return the star rating of a photo, or ``REJECTED``. If several sidecar files have a rating, the newest normally
-    wins. If none has, the photo's own metadata is used. Raises OSError."""
-    own, common = _own(path), _common(path)
-    sidecars = own + common
-    if own and common and not _has_twin(path):
+def sidecars_of(path: Path, of_raw: Iterable[Path] = ()) -> list[Path]:
+    """Return the sidecar files that can have a photo's rating, the decisive one first. That is normally the newest.
+    ``of_raw`` are the own sidecars of its raw file. Raises OSError."""
+    sidecars = _existing([*_own(path), *_common(path), *of_raw])
+    if len(sidecars) > 1 and not _has_namesake(path):
         sidecars.sort(key=lambda sidecar: -sidecar.stat().st_mtime_ns)
-    for sidecar in sidecars:
+    return sidecars
+
+
+def read_stars(path: Path, sidecars: Iterable[Path] | None = None) -> int:
+    """Return the star rating of a photo, or ``REJECTED``. If none of the ``sidecars`` has a rating, the photo's own
+    metadata is used. Raises OSError."""
+    for sidecar in sidecars_of(path) if sidecars is None else sidecars:
         if (stars := rating_in(_start_of(sidecar))) is not None:
             return stars
     with suppress(Unreadable, *UNREADABLE), open_user_file(path) as file, open_picture(file) as picture:
@@ -64,7 +59,8 @@ def read_stars(path: Path) -> int:
 
 
 def write_stars(path: Path, stars: int) -> None:
-    """Write the rating to the photo's sidecar files, preserving all other data in them. Raises OSError, Refusal."""
+    """Write the rating to the sidecar files of a photo and of its raw file, preserving all other data in them. Raises
+    OSError, Refusal."""
     for sidecar in _own(path) or [sidecar_of(path)]:
         try:
             _write(sidecar, stars)
@@ -74,8 +70,13 @@ def write_stars(path: Path, stars: int) -> None:
                 code="foreign-sidecar",
                 name=sidecar.name,
             ) from None
-    for sidecar in [] if _has_twin(path) else _common(path):
-        # A damaged PHOTO.xmp is skipped, because the loop above has already saved the rating in PHOTO.jpg.xmp.
+    if raws := raw_twins(path):
+        others = [sidecar for raw in raws for sidecar in _own(raw) or [sidecar_of(raw)]]
+        others += _common(path) or [path.with_suffix(".xmp")]
+    else:
+        others = [] if _has_namesake(path) else _common(path)
+    for sidecar in others:
+        # A damaged one is skipped, because the loop above has already saved the rating in PHOTO.jpg.xmp.
         with suppress(ValueError):
             _write(sidecar, stars)
 
@@ -133,7 +134,7 @@ def _common(path: Path) -> list[Path]:
     return _existing([path.with_suffix(ending) for ending in _ENDINGS])
 
 
-def _has_twin(path: Path) -> bool:
+def _has_namesake(path: Path) -> bool:
     """Whether the folder has a second picture with the same stem, such as PHOTO.png beside PHOTO.jpg. The two have
     separate ratings, so they cannot both use PHOTO.xmp."""
     others = [path.with_suffix(spelling) for ending in PICTURES for spelling in (ending, ending.upper())]
