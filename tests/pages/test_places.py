@@ -13,7 +13,15 @@ from PIL import Image, PngImagePlugin
 
 from tests.pages import place_cases as cases
 from tests.pages.content import GPS, PLACE, TAKEN, exif, film, landscape, needs_ffmpeg, photo
-from zyre.web.files.media.place_removal.any_file import Withheld, WithoutPlace, patched, place_patches, remove_place
+from zyre.web.files.media.endings import FILMS
+from zyre.web.files.media.place_removal.any_file import (
+    SIDECARS,
+    Withheld,
+    WithoutPlace,
+    patched,
+    place_patches,
+    remove_place,
+)
 
 XMP = b"""<x:xmpmeta xmlns:x="adobe:ns:meta/"><rdf:RDF xmlns:rdf="http://www.w3.org/1999/02/22-rdf-syntax-ns#">
 <rdf:Description xmp:Rating="4" exif:GPSLatitude="47,22.6N" drone-dji:GpsLongitude='+8.5417'>
@@ -165,9 +173,16 @@ def test_a_file_that_gets_its_place_while_it_is_sent_is_broken_off(tmp_path):
 
 @pytest.mark.slow
 def test_no_outlet_gives_the_place_and_withheld_files_are_named(web, guest, tmp_path):
-    withheld = cases.withheld()
-    files = cases.pictures() | cases.movies() | withheld
-    for name, data in files.items():
+    others = {name: data for name, data in cases.withheld().items() if not name.endswith(FILMS)}
+    # The wall shows no file of another kind, unless it has the ending of a picture.
+    withheld = {
+        name + ".jpg" * (name in others): data
+        for name, data in cases.withheld().items()
+        if not name.lower().endswith(SIDECARS)
+    }
+    files = {name + ".jpg" * ("." not in name): data for name, data in (cases.pictures() | cases.movies()).items()}
+    files |= withheld
+    for name, data in (files | others).items():
         (tmp_path / name).write_bytes(data)
     mia = guest((host := web("photos", tmp_path)).url)
     packed = mia.post("all").content
@@ -180,6 +195,9 @@ def test_no_outlet_gives_the_place_and_withheld_files_are_named(web, guest, tmp_
         assert [answer.status_code for answer in answers] == ([403, 403, 415] if name in withheld else [200, 206, 201])
         assert not any(cases.tells_place(answer.content) for answer in answers), name
         assert (tmp_path / name).read_bytes() == data
+    assert {(mia.file(name).status_code, mia.upload(name, data).status_code) for name, data in others.items()} == {
+        (404, 415)
+    }
     assert not any(cases.tells_place(mia.post("preview", name=name).content) for name in cases.pictures())
     stored = [*tmp_path.glob("new *"), *tmp_path.glob(".zyre-uploads/*")]
     assert not any(cases.tells_place(path.read_bytes()) for path in stored)

@@ -99,7 +99,7 @@ def test_an_upload_continues_while_its_broken_connection_is_open(laptop, tmp_pat
 
 
 def test_private_files_stay_private_under_their_other_names(laptop, computer, tmp_path):
-    for name in (".hidden.jpg", "site.env", "public.txt"):
+    for name in (".hidden.jpg", "site.env", "public.jpg"):
         (tmp_path / name).write_text("text")
     code = """if True:
         import ctypes, sys
@@ -113,7 +113,7 @@ def test_private_files_stay_private_under_their_other_names(laptop, computer, tm
     site = link.partition("#")[0]
     with Guest(laptop.web("photos", tmp_path).url) as mia:
         unlock(mia.http, link)
-        assert mia.http.get(site + "PUBLIC.TXT").text == mia.file("PUBLIC.TXT").text == "text"
+        assert mia.http.get(site + "PUBLIC.JPG").text == mia.file("PUBLIC.JPG").text == "text"
         for name in map(quote, names):
             assert (mia.http.get(site + name).status_code, mia.file(name).status_code) == (404, 404), name
 

@@ -168,9 +168,9 @@ def test_a_mounted_application_is_compressed_once(node, tmp_path, outer_compress
 
 @pytest.mark.full
 def test_a_ready_page_is_compressed_but_nothing_behind_its_link(port, tmp_path):
-    (tmp_path / "a.html").write_bytes(TEXT)
+    (tmp_path / "a.bmp").write_bytes(TEXT)
     with Host("photos", tmp_path, port=port) as host, Guest(host.url) as mia:
         assert is_compressed(mia.http.get(mia.base))
         code = mia.http.post(f"{mia.base}zyre.qr", content=host.url)  # a key beside text of the request
-        for answer in (code, mia.file(), mia.file("a.html"), mia.post("all")):
+        for answer in (code, mia.file(), mia.file("a.bmp"), mia.post("all")):
             assert (answer.status_code, answer.headers.get("content-encoding")) == (200, None)

@@ -20,7 +20,7 @@ from starlette.responses import Response, StreamingResponse
 from zyre.state.shared import blind
 from zyre.support.folders.litter import remove_if_empty
 from zyre.support.folders.walk import files_in
-from zyre.support.plain_text import counted
+from zyre.support.plain_text import counted, safe
 from zyre.web.files.media.archive import archive
 from zyre.web.files.media.previews import FILMS, PICTURES, Previews
 from zyre.web.files.shared_folder import SharedFolder, Sharing
@@ -122,7 +122,7 @@ def _name_subfolders(page: Page, files: SharedFolder) -> None:
     """Tell the host that guests see more than a file manager shows of the folder."""
     if folders := sorted({file["name"].partition("/")[0] for file in files.latest if "/" in file["name"]}):
         names = ", ".join(folders[:_MAX_NAMED_FOLDERS]) + ", ..." * (len(folders) > _MAX_NAMED_FOLDERS)
-        page.report("subfolders", f"Guests also see the pictures in {names}", folders=folders)
+        page.report("subfolders", f"Guests also see the pictures in {safe(names)}", folders=folders)
 
 
 class _Wall:

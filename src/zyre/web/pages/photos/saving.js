@@ -1,15 +1,12 @@
 // Saves pictures as files of their own: through the share sheet, which only encrypted pages have, or as downloads.
 import { isFilm } from "./film.js";
 import { explain, find, make, t } from "./page.js";
+import { isApple, shortName } from "./viewer.js";
 import { sleep, stage, write } from "./zyre-kit.js";
 import { fetchSignedIn } from "./zyre-login.js";
 import { isWebKit } from "./zyre-safari.js";
 
 /** @typedef {import("./zyre-previews.js").Photo} Photo */
-
-/** Whether this is an iPhone or an iPad, which calls itself a Mac. Their downloads do not reach the gallery. */
-export const isApple =
-  /iPhone|iPad/.test(navigator.userAgent) || (/Macintosh/.test(navigator.userAgent) && navigator.maxTouchPoints > 1);
 
 /** Bytes that a phone holds in memory at a time. The browser downloads a larger file by itself. */
 const MOST_BYTES = 200e6;
@@ -21,9 +18,6 @@ const PAUSE = isWebKit() ? 0.5 : 0.2;
 const LARGE_PAUSE = 3;
 /** Milliseconds for which a download stays in memory, because the browser may ask a question first. */
 const KEPT = 60_000;
-
-/** Returns a name without its folders. @param {string} name */
-export const shortName = (name) => name.slice(name.lastIndexOf("/") + 1);
 
 const sheetHint = () => (isApple ? t("sheet-apple") : t("sheet"));
 const downloadHint = () => (isApple ? t("downloads-apple") : t("downloads"));

@@ -1,6 +1,6 @@
 // Lets people select several pictures to save them.
 import { find, t } from "./page.js";
-import { save } from "./saving.js";
+import { save } from "./viewer.js";
 import { write } from "./zyre-kit.js";
 
 /** Number of pictures above which people are asked first, because a slip of the finger would fill their phone. */

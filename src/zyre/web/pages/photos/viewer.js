@@ -1,11 +1,20 @@
 // One picture or film over the whole screen.
 import { filmPlayer, isFilm } from "./film.js";
 import { find, format, make, t } from "./page.js";
-import { isApple, save, shortName } from "./saving.js";
 import { actsOn, isStage, onSwipe, toast, trying, write } from "./zyre-kit.js";
 import { previewOf, whyUnseen } from "./zyre-previews.js";
 
 /** @typedef {import("./zyre-previews.js").Photo} Photo */
+
+/** Whether this is an iPhone or an iPad, which calls itself a Mac. Their downloads do not reach the gallery. */
+export const isApple =
+  /iPhone|iPad/.test(navigator.userAgent) || (/Macintosh/.test(navigator.userAgent) && navigator.maxTouchPoints > 1);
+
+/** Returns a name without its folders. @param {string} name */
+export const shortName = (name) => name.slice(name.lastIndexOf("/") + 1);
+
+/** Many guests save nothing, so that code is loaded only now. @type {(photos: Photo[]) => Promise<void>} */
+export const save = trying(async (/** @type {Photo[]} */ photos) => (await import("./saving.js")).save(photos));
 
 /** @param {HTMLDialogElement} dialog */
 export function showUntilBack(dialog) {

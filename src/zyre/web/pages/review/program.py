@@ -136,7 +136,8 @@ class _Review:
                 self._state[name] = marks
 
     def _marks_of(self, name: str) -> dict[str, object]:
-        path, rated = self._folder / name, self._state.get(name, {}).get("rated")
+        path, former = self._folder / name, self._state.get(name)
+        rated = former.get("rated") if former else None
         of_raw = [self._folder / sidecar for sidecar in self._changes.sidecars_of_raw(name)]
         try:
             stars, rated = stars_of_this_photo(path, of_raw, rated)

@@ -90,7 +90,7 @@ function follow(photo) {
 
 function draw() {
   const photo = photoOf(chosen);
-  const last = files.data.at(-1);
+  const last = photosOf(room).at(-1);
   if (photoOf(awaited)) return choose(awaited);
   if (last && !photo) return choose(last.name);
   if (last && chosen !== last.name && mayFollow()) follow(last);
