@@ -30,7 +30,29 @@ def links(folder):
     from zyre.cli.start.web.data_folder import open_site_store
 
     with open_site_store("quiz", "", str(folder)) as store:
-        return {"guest": store.guest_key, "host": store.host_key}
+        return {"guest": store.links.guest_key, "host": store.links.host_key}
+
+
+def link_of_a_subject(folder):
+    from zyre.cli.start.web.site_links import Purpose, SiteLinks
+
+    return {"guest": SiteLinks(folder, Purpose("CHAT"), None, None).guest_key}
+
+
+def default_group(folder, groups=("ALERTS", "CLASS")):
+    from zyre.cli.start.web.default_group import with_default_group
+    from zyre.web.access.new_links import new_invitation
+
+    main = with_default_group(new_invitation(groups), folder, (), folder / "zyre-data").main
+    return {"main": main} if main == "CLASS" else {}
+
+
+def result_file(folder, is_new=False):
+    from zyre.web.pages.results import _ResultFile
+
+    file = _ResultFile(folder / "last.result", None, folder / "result.csv")
+    file.write(b"1\r\n") if is_new else file.resume(b"1\r\n")
+    return {"name": file.path.name} if file.path else {}
 
 
 def edition(folder, is_fresh=False):
@@ -65,8 +87,7 @@ def private_page(folder):
 def ended_links(folder, key="present"):
     from zyre.web.access.link_history import links_in_use
 
-    with links_in_use(folder / "zyre-history.secret", [key]) as history:
-        return dict.fromkeys(history.ended_keys)
+    return dict.fromkeys(links_in_use(folder / "zyre-history.secret", [key]).ended_keys)
 
 
 def replace_links(folder):
@@ -173,7 +194,8 @@ def typed_questions(folder, texts=()):
 def chat(folder, texts=()):
     from zyre.web.pages.chat.history import History
 
-    history = History(folder / "last.messages", "key", "CHAT")
+    with open_page("chat", folder) as page:
+        history = History(page)
     history.messages.extend({"text": text} for text in texts)
     history.save()
     return {message["text"]: message for message in history.messages}
@@ -199,6 +221,8 @@ Household = partial(Format, "household", may_refuse=True, needs="starlette")
 
 FORMATS = [
     Site(links, links, ("zyre-links.secret",), is_renewed=True),
+    Site(link_of_a_subject, link_of_a_subject, ("zyre-purposes.secret",), is_renewed=True, part="purposes"),
+    Site(partial(default_group, groups=["CLASS"]), default_group, ("zyre-groups",), part="groups"),
     Site(replace_links, ended_links, ("zyre-history.secret",), touched(70), part="history"),
     Site(partial(edition, is_fresh=True), edition, ("site.edition",), part="edition"),
     Site(partial(lineage, is_fresh=True), lineage, ("zyre-lineage.secret",), part="lineage"),
@@ -213,8 +237,9 @@ FORMATS = [
     ReadyPage(partial(inbox_drive, is_new=True), inbox_drive, ("last.drive",), part="drive"),
     ReadyPage(write_notes, read_notes, ("notes.base",), part="notes"),
     ReadyPage(partial(last_round, is_new=True), last_round, ("last.round",), part="round"),
+    ReadyPage(partial(result_file, is_new=True), result_file, ("last.result",), part="result"),
     ReadyPage(partial(typed_questions, texts="ABC"), typed_questions, ("*.questions",), touched(100), part="talk"),
-    ReadyPage(partial(chat, texts="ABC"), chat, ("last.messages",), part="chat"),
+    ReadyPage(partial(chat, texts="ABC"), chat, ("chat.page/last.messages",), part="chat"),
     Household(household, household, ("authority.pem",)),
     Household(upgrade_household, household, ("authority.pem",), part="earlier"),
 ]

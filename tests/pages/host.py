@@ -38,6 +38,11 @@ class Host(Command):
     def http(self):
         return httpx.URL(self.url).port
 
+    def kill(self):
+        """End the command as kill -9 does."""
+        self.process.kill()
+        self.process.wait()
+
     def stop(self):
         """Press Ctrl-C. Returns standard error."""
         self.interrupt()

@@ -1,5 +1,7 @@
 """The messages of ``zyre web chat`` after a restart."""
 
+from itertools import count
+
 import pytest
 
 import zyre
@@ -9,20 +11,25 @@ from tests.support.patience import PATIENCE
 pytestmark = pytest.mark.slow
 
 
-def test_only_the_guests_of_the_same_link_get_the_earlier_messages(web, port):
-    def history():
-        return [one["text"] for one in node.request(server, "history", timeout=PATIENCE).json()]
+def test_the_earlier_messages_stay_until_their_link_is_replaced(web, port, home):
+    def start(*arguments):
+        host = web(*arguments, "--name", name := f"host {next(numbers)}")
+        server = node.wait_for(name, timeout=PATIENCE)
+        return host, lambda: [one["text"] for one in node.request(server, "history", timeout=PATIENCE).json()]
 
+    def history_with(*arguments):
+        host, history = start(*arguments)
+        messages = history()
+        host.stop()
+        return messages
+
+    numbers = count()
     with zyre.Node("desk", interface="lo", port=port) as node:
-        host = web("chat", "--keep-link", "--name", "first")
-        server = node.wait_for("first", timeout=PATIENCE)
+        host, _ = start("chat")
         until(lambda: node.shout("CHAT", "hello"))
-        until(history)
-        host.stop()
-        host = web("chat", "--keep-link", "--name", "second")
-        server = node.wait_for("second", timeout=PATIENCE)
-        assert history() == ["hello"]
-        host.stop()
-        web("chat", "--name", "third")
-        server = node.wait_for("third", timeout=PATIENCE)
-        assert history() == []
+        until(lambda: any(home.rglob("last.messages")))
+        host.kill()
+        assert history_with("chat", "--group", "FAMILY") == history_with("--only", "chat,map") == []
+        assert history_with("chat", "--for", 600) == history_with("chat") == ["hello"]
+        assert history_with("chat", "--new-link") == []
+    assert any(b"hello" in path.read_bytes() for path in home.glob("**/.zyre-trash/*/*"))

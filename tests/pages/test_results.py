@@ -3,13 +3,15 @@
 import csv
 import io
 import re
+from contextlib import closing
 from itertools import product
 from pathlib import Path
 
 import pytest
 
 import zyre
-from zyre.web.pages.results import as_csv
+from tests.damage.page_formats import open_page
+from zyre.web.pages.results import as_csv, save_results
 
 
 def cells(rows, separator):
@@ -29,6 +31,24 @@ def test_no_separator_uncovers_a_formula(separator):
 def test_ordinary_answers_stay_as_they_are():
     row = ["Tom - Jerry", 'a "b"; c, d', "x = 1", "mia@example.org", "two\nlines", "at -5 :-)", -3]
     assert cells([row], ",") == [*map(str, row)]
+
+
+@pytest.mark.parametrize("case", ["restored", "log", "forgotten", "edited", "other option"])
+def test_a_restart_continues_a_file_only_if_that_loses_nothing(tmp_path, case):
+    def run(rows, later, name="door.csv"):
+        with open_page("door", tmp_path) as page, closing(page):
+            save = save_results(page, tmp_path / name, ["name"], rows.copy, is_log=case == "log")
+            rows.append([later])
+            return save()
+
+    first = run([], "Mia")
+    if case == "edited":
+        first.write_bytes(as_csv([["name"], ["Mia, paid"]]))
+    before = first.read_bytes()
+    restored = [] if case in ("log", "forgotten") else [["Mia"]]
+    second = run(restored, "Tom", "other.csv" if case == "other option" else "door.csv")
+    assert (second == first) == (first.read_bytes() != before) == (case in ("restored", "log"))
+    assert second.read_bytes() == as_csv([["name"], *[["Mia"]] * (case != "forgotten"), ["Tom"]])
 
 
 @pytest.mark.slow

@@ -150,6 +150,10 @@ def test_the_links_of_an_earlier_run_are_read(tmp_path):
     (tmp_path / "zyre-data" / "GAME.state").write_text("")
     (tmp_path / "mine.state").write_text("")
     with open_site_store("game", "game.html", str(tmp_path), is_fresh=True) as store:
-        assert store[:3] == (tmp_path / "zyre-data", "w7hq3mzk", "a7u9yesb")
+        assert (store.data, store.links.guest_key, store.links.host_key) == (
+            tmp_path / "zyre-data",
+            "w7hq3mzk",
+            "a7u9yesb",
+        )
     assert [path.name for path in (tmp_path / "zyre-data").iterdir()] == ["site.edition"]
     assert (tmp_path / "mine.state").exists()

@@ -128,9 +128,8 @@ def test_a_message_has_no_key_and_cannot_ask_for_a_private_page():
     assert (ann.opens("mine"), ann.right("mine").invitation.documents) == (BOTH, set())
 
 
-def start(path, key, is_passing=False, **options):
-    with links_in_use(path / "history", [key], is_passing=is_passing) as history:
-        return Computer(key, history=history, **options)
+def start(path, key, **options):
+    return Computer(key, history=links_in_use(path / "history", [key]), **options)
 
 
 def test_a_computer_that_was_away_learns_from_any_other_that_a_link_was_replaced(tmp_path):

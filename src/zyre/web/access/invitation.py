@@ -111,7 +111,9 @@ class Invitation:
     """Whether pages with this key may not change the values that others have written to a shared state."""
     main: str = ""
     """The group that a page uses by default. It is set if the site is a single file or an app that names its own
-    groups."""
+    groups, or if ``zyre web`` serves it."""
+    fixed_groups: frozenset[str] = frozenset()
+    """Those of ``groups`` that stay if the page is edited to name other groups."""
     open_groups: frozenset[str] = frozenset()
     """Groups in which pages may change all values, even if ``only_own`` is set. The pages behind one home page share a
     link, but need different rights."""

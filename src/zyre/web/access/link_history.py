@@ -9,8 +9,7 @@ from __future__ import annotations
 
 import hashlib
 import secrets
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
@@ -40,39 +39,30 @@ class LinkHistory:
     """The token of the present links, and the tokens and keys of replaced ones."""
 
     is_passing: bool = False
-    """Whether the link is temporary: the site shares no files, and gets a new link only because each start makes one. A
-    temporary link does not revoke the link of a crashed run, so the guests of that run can stay at the computer that
-    has taken them over."""
+    """Whether the link is temporary: a program serves the site without a key and without shared files, so each start
+    makes a new link. A temporary link does not revoke the link of a crashed run, so the guests of that run can stay at
+    the computer that has taken them over."""
     token: str = field(default_factory=_new_token)
     ended_tokens: tuple[str, ...] = ()
     ended_keys: frozenset[str] = frozenset()
     """In the form of ``plain_key``."""
 
 
-@contextmanager
-def links_in_use(
-    path: Path | None, keys: Sequence[str], replaced: Sequence[str] = (), is_passing: bool = False
-) -> Iterator[LinkHistory]:
+def links_in_use(path: Path | None, keys: Sequence[str], replaced: Sequence[str] = ()) -> LinkHistory:
     """Record in the file ``path`` that ``keys`` are now the site's links, which revokes its earlier links.
 
     ``replaced`` are further keys to revoke. A site's stored folder from version 0.3 has the keys of its links, but
     not this file. Raises StoreError.
     """
     if path is None:
-        yield LinkHistory(is_passing)
-        return
+        return LinkHistory()
     try:
-        token, records = _begin(path, list(keys), list(replaced), is_passing)
+        token, records = _begin(path, list(keys), list(replaced))
     except OSError as error:
         raise StoreError(f"the links cannot be stored in {path}: {error.strerror}") from None
     ended = {other: record["keys"] for other, record in records.items() if record["ended"]}
     ended_keys = frozenset(plain_key(key) for old in ended.values() for key in old).difference(map(plain_key, keys))
-    try:
-        yield LinkHistory(is_passing, token, tuple(ended), ended_keys)
-    finally:
-        if is_passing:
-            with suppress(OSError):  # if the write fails, the next start assumes that this run has crashed
-                write_records(path, _TITLE, records | {token: {"keys": list(keys), "ended": True}})
+    return LinkHistory(False, token, tuple(ended), ended_keys)
 
 
 def last_key(path: Path) -> str | None:
@@ -85,11 +75,11 @@ def _read(path: Path) -> dict[str, Any]:
     return read_records(path, _TITLE, loss=loss, remedy=remedy) or {}
 
 
-def _begin(path: Path, keys: list[str], replaced: list[str], is_passing: bool) -> tuple[str, dict[str, Any]]:
+def _begin(path: Path, keys: list[str], replaced: list[str]) -> tuple[str, dict[str, Any]]:
     stored = _read(path)
     present = {"keys": keys, "ended": False}
     token = next((token for token, record in stored.items() if record == present), _new_token())
-    earlier = [(other, one if is_passing else one | {"ended": True}) for other, one in stored.items() if other != token]
+    earlier = [(other, one | {"ended": True}) for other, one in stored.items() if other != token]
     if replaced:
         earlier.append((_new_token(), {"keys": replaced, "ended": True}))
     records = dict(earlier[-_MAX_LINK_SETS:]) | {token: present}

@@ -92,14 +92,16 @@ class Access:
         """Let the links to a site of one file include the groups that the file names now."""
         for key, invitation in tuple(self.invitations.items()):
             if invitation.main:
-                self.invitations[key] = replace(invitation, groups=groups | {invitation.main})
+                self.invitations[key] = replace(invitation, groups=groups | invitation.fixed_groups | {invitation.main})
 
     def set_app_groups(self, groups: tuple[str, ...]) -> None:
         """Update the links that take their groups from an app, after the app was built again. ``groups`` begins with
         the main group."""
         for key, invitation in tuple(self.invitations.items()):
             if invitation.main and groups:
-                self.invitations[key] = replace(invitation, groups=frozenset(groups), main=groups[0])
+                fixed = invitation.fixed_groups
+                main = invitation.main if invitation.main in fixed else groups[0]
+                self.invitations[key] = replace(invitation, groups=fixed.union(groups), main=main)
 
     def admit(self, key: str, holder: Holder, group: str = "") -> Grant:
         """Return the grant for the key in a link. Raises NotAdmitted."""

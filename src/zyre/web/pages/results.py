@@ -2,25 +2,42 @@
 
 from __future__ import annotations
 
+import json
 import logging
 import os
 import re
+import threading
 import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 from typing import Final, TypeAlias
 
 from zyre.errors import InvalidConfig, StoreError
 from zyre.files.names import free_name
+from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.syncing import write_file
 from zyre.support.disk.textfiles import user_path
+from zyre.web.digest import digest_of
 from zyre.web.site.page import Page
 
-__all__ = ["Rows", "as_csv", "home_folder", "make_home_folder", "recent_result", "replace_file", "save_results"]
+__all__ = [
+    "RESULT_NOTE",
+    "Rows",
+    "as_csv",
+    "home_folder",
+    "make_home_folder",
+    "recent_result",
+    "replace_file",
+    "save_results",
+]
 
 Rows: TypeAlias = Sequence[Sequence[object]]
 
+#: The file in the folder of a round that names the round's CSV file.
+RESULT_NOTE: Final = "last.result"
+_NOTE_TITLE: Final = "zyre result 1"
 #: The default folder for users' files, such as photos and results.
 _HOME: Final = "~/Zyre"
 #: Seconds between two checks whether the result has changed and must be saved. If the program is killed, at most the
@@ -88,35 +105,89 @@ def as_csv(rows: Rows) -> bytes:
     return text.encode("utf-8-sig", "replace")  # Excel needs the byte order mark to detect UTF-8
 
 
+def _digest(data: bytes) -> str:
+    return digest_of(data).hex()[:32]
+
+
+class _ResultFile:
+    """The CSV file of a page. The file ``note`` has its path and the hash of its content, for the next run."""
+
+    def __init__(self, note: Path, given: Path | None, default: Path) -> None:
+        self._note, self._wanted = note, given or default
+        self._given = given and str(given.absolute())
+        self._digest = ""
+        self._earlier = b""
+        """The content that earlier runs have written to a log."""
+        self.path: Path | None = None
+
+    def resume(self, data: bytes, is_log: bool = False) -> None:
+        """Continue the file of the last run, if that loses nothing. ``data``, the result that the page has restored,
+        must have at least as many lines, unless the file is a log. A file that a person has changed is left alone."""
+        loss, remedy = "the result continues in a new file", "Use the newer file"
+        with suppress(OSError):
+            if text := read_or_give_up(self._note, _NOTE_TITLE, loss=loss, remedy=remedy):
+                given, path, digests = json.loads(text)
+                former = Path(path).read_bytes() if given == self._given else b""
+                if _digest(former) in digests and (is_log or former.count(b"\r\n") <= data.count(b"\r\n")):
+                    self.path, self._digest = Path(path), _digest(former)
+                    self._earlier = former if is_log else b""
+
+    def write(self, data: bytes) -> None:
+        """Replace the rows of this run. ``data`` begins with a line of headings. Raises OSError."""
+        if self._earlier:
+            data = self._earlier + data.partition(b"\r\n")[2]
+        if (digest := _digest(data)) == self._digest:
+            return
+        path = self.path or free_name(self._wanted)
+        # The note has both hashes, so it fits the file if the program is killed between the two writes. Without the
+        # note, the next run only begins another file.
+        with suppress(OSError):
+            write_checked(
+                self._note, _NOTE_TITLE, json.dumps([self._given, str(path.absolute()), [self._digest, digest]])
+            )
+        replace_file(path, data)
+        self.path, self._digest = path, digest
+
+
 def save_results(
-    page: Page, given: Path | None, head: Sequence[str], rows: Callable[[], Rows]
+    page: Page, given: Path | None, head: Sequence[str], rows: Callable[[], Rows], *, is_log: bool = False
 ) -> Callable[[], Path | None]:
     """Keep a CSV file up to date with the result of ``rows()``, and print its path when the page ends.
 
-    The file is created when the first row appears, and never replaces the file of an earlier run. Returns a function
-    that gives the file's path, or None while there is no file. Raises InvalidConfig.
+    The file is created when the first row appears. If ``rows()`` has the rows of the last run already, that run's file
+    is continued. With ``is_log``, ``rows()`` has only this run's rows, which follow those of earlier runs with the same
+    link. No other file is ever replaced.
+
+    Returns a function that saves the result at once, and gives the file's path, or None while there is no file. Raises
+    InvalidConfig.
     """
-    wanted = given or home_folder("Results") / f"{page.name} {datetime.now():%Y-%m-%d %H.%M}.csv"
     if given is not None and not os.access(given.absolute().parent, os.W_OK):
         raise InvalidConfig(f"the result cannot be saved as {given}: its folder is missing, or cannot be written")
-    path: Path | None = None
+    default = home_folder("Results") / f"{page.name} {datetime.now():%Y-%m-%d %H.%M}.csv"
+    if page.round_folder is None:
+        note = page.data / f"{digest_of(page.surroundings.key, page.group).hex()[:16]}.result"
+    else:
+        note = page.round_folder / RESULT_NOTE
+    file, guard = _ResultFile(note, given, default), threading.Lock()
+    file.resume(as_csv([head, *rows()]), is_log)
     saved: Rows = []
 
-    def save() -> None:
-        nonlocal path, saved
-        if (now := rows()) and now != saved:
-            path = path or free_name(wanted)
-            replace_file(path, as_csv([head, *now]))
-            saved = now
+    def save() -> Path | None:
+        nonlocal saved
+        with guard:
+            if (now := rows()) and now != saved:
+                file.write(as_csv([head, *now]))
+                saved = now
+            return file.path
 
     def finish() -> None:
         try:
             save()
         except OSError as error:
-            _log.warning("the result cannot be saved as %s: %s", wanted, error.strerror)
-        if path is not None and saved:
-            page.report("saved", f"Saved: {path}", page=page.name, path=str(path))
+            _log.warning("the result cannot be saved as %s: %s", file.path or given or default, error.strerror)
+        if file.path is not None:
+            page.report("saved", f"Saved: {file.path}", page=page.name, path=str(file.path))
 
     page.on_end(finish)
     page.every(_SAVE_INTERVAL, save)
-    return lambda: path
+    return save

@@ -1,8 +1,8 @@
-"""Decides whether a restarted vote or talk keeps its answers, or begins a new *round* without them. The rules for users
-are in docs/reference/situations.md.
+"""Decides whether a restarted vote, talk or game keeps its answers, or begins a new *round* without them. The rules for
+users are in docs/reference/situations.md.
 
-A round belongs to one link and one topic (the question or the file of slides). Its folder holds the shared state in
-``answers.state``, and a ``Record`` in ``last.round``.
+A round belongs to one topic (the question or the file of slides), and ends if its link is replaced or expires. Its
+folder holds the shared state in ``answers.state``, and a ``Record`` in ``last.round``.
 
 The shared state has the number of the round under the key ``round SERIES``. When that number changes, open pages don't
 bring their old answers into the new round, but ask their guests to answer again.
@@ -28,9 +28,11 @@ from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.filelock import lock
 from zyre.support.plain_text import safe_join
+from zyre.web.digest import digest_of
 from zyre.web.edition import Edition
-from zyre.web.pages.results import recent_result
+from zyre.web.pages.results import RESULT_NOTE, recent_result
 from zyre.web.site.page import Page
+from zyre.web.site.page_trash import PageTrash
 
 __all__ = ["Record", "Round", "read_record", "write_record"]
 
@@ -62,6 +64,8 @@ class Record(NamedTuple):
     result: str = ""
     """The path of its CSV file."""
     has_answers: bool = False
+    link: str = ""
+    """The key of the link with which the round ends."""
 
 
 def read_record(folder: Path) -> Record | None:
@@ -78,35 +82,30 @@ def write_record(folder: Path, record: Record) -> None:
 
 class Round:
     """Gives a page a stored state, which either continues the last round or begins a new one. Create it before the
-    first use of ``page.state``. Raises StoreError."""
+    first use of ``page.state``. ``kept`` is the word for its content in notices. Raises StoreError."""
 
-    def __init__(self, page: Page, topic: str, is_fresh: bool) -> None:
-        self._page = page
+    def __init__(self, page: Page, topic: str, is_fresh: bool, *, kept: str = "answers") -> None:
+        self._page, self._kept = page, kept
         self._record = Record(secrets.token_hex(8), until=time.time() + _RESUME_AFTER_CRASH_SECONDS)
         self._has_answers: Callable[[], object] = lambda: self._record.has_answers
         self._is_over: Callable[[], bool] = bool
         self._result: Callable[[], Path | None] = lambda: None
         if (rounds := page.surroundings.rounds) is None:
             return
-        name = blake2b(ascii((page.surroundings.key, topic)).encode(), digest_size=8).hexdigest()
         try:
             if not is_fresh and not any(rounds.glob(f"{page.name}-*")):
                 self._name_unstored()
-            self._folder = self._lock(rounds, f"{page.name}-{name}")
+            self._folder = self._lock(rounds, topic)
             self._begin(is_fresh)
             _delete_old(rounds)
         except OSError as error:
             _log.warning("%s cannot be used (%s), so a restart loses the answers", rounds, error.strerror)
             return
+        page.round_folder = self._folder
         page.state = page.node.state(page.group, store=self._folder / "answers.state")
         page.state[f"round {self._record.series}"] = self._record.number
         page.on_end(self._end)
-        page.every(
-            _SAVE_INTERVAL,
-            lambda: self._save(
-                time.time() // _DEADLINE_STEP_SECONDS * _DEADLINE_STEP_SECONDS + _RESUME_AFTER_CRASH_SECONDS
-            ),
-        )
+        page.every(_SAVE_INTERVAL, self._save_progress)
 
     def follow(
         self, has_answers: Callable[[], object], is_over: Callable[[], bool], result: Callable[[], Path | None]
@@ -115,19 +114,24 @@ class Round:
         answers, print a notice."""
         self._has_answers, self._is_over, self._result = has_answers, is_over, result
         if self._record.has_answers or has_answers():
-            self._say(f"The {self._page.name} continues with its earlier answers. --fresh begins a new one.")
+            self._say(f"The {self._page.name} continues with its earlier {self._kept}. --fresh begins a new one.")
 
     def _name_unstored(self) -> None:
         """If a recent CSV result exists, warn that its round cannot be continued. Version 0.3 stored only
         these totals, and not each guest's answer."""
         if path := recent_result(self._page, _RESUME_AFTER_CRASH_SECONDS):
-            loss = f"The last {self._page.name} was not stored: answers of its closed pages do not count here."
+            loss = f"The last {self._page.name} was not stored: {self._kept} of its closed pages do not count here."
             self._say(loss, f"Its result: {path}")
 
-    def _lock(self, rounds: Path, name: str) -> Path:
+    def _lock(self, rounds: Path, topic: str) -> Path:
         """Lock and return a folder for the round. If another server on this computer has locked the first folder, take
         the next number."""
         rounds.mkdir(mode=0o700, exist_ok=True)
+        name = f"{self._page.name}-{digest_of(topic).hex()[:16]}"
+        # Before 2.0, the name of the folder also depended on the link.
+        former = blake2b(ascii((self._page.surroundings.key, topic)).encode(), digest_size=8).hexdigest()
+        with suppress(OSError):
+            (rounds / f"{self._page.name}-{former}-1").rename(rounds / f"{name}-1")
         for number in count(1):
             (folder := rounds / f"{name}-{number}").mkdir(mode=0o700, exist_ok=True)
             with suppress(BlockingIOError):
@@ -137,12 +141,23 @@ class Round:
 
     def _begin(self, is_fresh: bool) -> None:
         last = self._record = read_record(self._folder) or self._record
-        if is_fresh or last.until is None or time.time() > last.until:
-            remove_file(self._folder / "answers.state")
+        surroundings, trash = self._page.surroundings, PageTrash(self._folder)
+        trash.expire()
+        is_new = is_fresh or last.until is None or time.time() > last.until or surroundings.has_ended(last.link)
+        if is_new:
+            if last.has_answers:
+                trash.remove(self._folder / "answers.state", by=f"a new {self._page.name}")
+            for name in ("answers.state", RESULT_NOTE):
+                remove_file(self._folder / name)
             if is_fresh or last.has_answers:
                 self._begin_next(last)
-        self._record = self._record._replace(until=time.time() + _RESUME_AFTER_CRASH_SECONDS)
-        write_record(self._folder, self._record)
+        link = surroundings.key if is_new else surroundings.key_for(last.link)
+        self._record = self._record._replace(until=time.time() + _RESUME_AFTER_CRASH_SECONDS, link=link)
+        try:
+            write_record(self._folder, self._record)
+        except OSError:
+            if is_new:  # a round that continues can read its answers from a full disk
+                raise
 
     def _begin_next(self, last: Record) -> None:
         self._record = Record(last.series, last.number + 1)
@@ -156,23 +171,31 @@ class Round:
             edition.start()
         if last.has_answers:
             saved = [f"Its result: {last.result}"] if last.result else []
-            self._say(f"A new {self._page.name} begins, without the answers of the last one.", *saved)
+            self._say(f"A new {self._page.name} begins, without the {self._kept} of the last one.", *saved)
 
     def _say(self, *lines: str) -> None:
         self._page.rules.report("round", safe_join(lines), self._page.name)
 
+    def _save_progress(self) -> None:
+        step = time.time() // _DEADLINE_STEP_SECONDS * _DEADLINE_STEP_SECONDS
+        self._save(step + _RESUME_AFTER_CRASH_SECONDS)
+
     def _save(self, until: float | None) -> None:
+        """Record that the round can continue until this time, unless it is over. Raises OSError."""
+        is_over, has_answers = self._is_over(), bool(self._has_answers())
+        # This call saves the result. It comes after ``is_over``, so the file is complete before the round can end.
         result = str(path.absolute()) if (path := self._result()) else self._record.result
-        record = self._record._replace(until=until, result=result, has_answers=bool(self._has_answers()))
+        until = None if is_over else until
+        # A link that no guest has answered with stays, because its code may be on a handout already.
+        self._page.surroundings.end_link_at(0.0 if is_over else until if has_answers else None)
+        record = self._record._replace(until=until, result=result, has_answers=has_answers)
         if record != self._record:
             write_record(self._folder, record)
             self._record = record
 
     def _end(self) -> None:
         try:
-            self._save(
-                time.time() + _RESUME_AFTER_STOP_SECONDS if self._has_answers() and not self._is_over() else None
-            )
+            self._save(time.time() + _RESUME_AFTER_STOP_SECONDS if self._has_answers() else None)
         except OSError as error:
             _log.warning("%s cannot be written (%s): begin the next round with --fresh", self._folder, error.strerror)
 

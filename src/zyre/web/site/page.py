@@ -18,6 +18,7 @@ from zyre.services.runtime import runtime_of
 from zyre.support.deadline import require_seconds
 from zyre.support.folders.left_out import LeftOut
 from zyre.support.system.definitions import Definition
+from zyre.web.access.invitation import plain_key
 from zyre.web.access.page_groups import keep_from_other_sites, keep_from_strangers
 from zyre.web.access.site_rules import SiteRules
 from zyre.web.files.shared_folder import SharedFolder, Sharing
@@ -80,11 +81,11 @@ class Caller(NamedTuple):
 
 
 class Surroundings(NamedTuple):
-    """The things that all pages of a site share."""
+    """The things that a page gets from its site."""
 
     node: Node
     data: Path
-    """The folder in which the site keeps its own files."""
+    """The folder for the page's state and for its folder ``data``. Several pages may have the same one."""
     key: str
     """The key in the link for guests."""
     report: Callable[..., None]
@@ -96,7 +97,24 @@ class Surroundings(NamedTuple):
     former_key: str | None = None
     """The key to which the stored files of version 0.3 belong, which name no link, if it differs from ``key``."""
     rounds: Path | None = None
-    """The folder for the answers of votes and talks. None if the link ends with this run."""
+    """The folder for the answers of votes and talks. None if nothing can be stored."""
+    ended_keys: frozenset[str] = frozenset()
+    """The keys of the site's links that have expired or were replaced, in the form of ``plain_key``."""
+    is_link_new: bool = False
+    """Whether the host has asked for a new link. The page's data may come from the link of another site."""
+    is_timed: bool = False
+    """Whether the link was made only for the time of ``--for``."""
+    end_link_at: Callable[[float | None], None] = lambda until: None
+    """Sets the time after which a restart makes a new link, if the link belongs to one vote or talk. None is never."""
+
+    def has_ended(self, key: str) -> bool:
+        """Whether a link has ended. What its guests have written must then not be shown to those of the next link."""
+        return plain_key(key) in self.ended_keys or (self.is_link_new and key not in ("", self.key))
+
+    def key_for(self, former: str) -> str:
+        """Return the key of the link with which data will end that has belonged to the link ``former`` so far. A timed
+        link takes over no data, because the other link returns afterwards."""
+        return former if self.is_timed and former and not self.has_ended(former) else self.key
 
 
 class Page:
@@ -134,6 +152,8 @@ class Page:
         """A secret that is appended to the link after the key. The page never sends it to the server."""
         self.on_link: Callable[[str], None] = lambda url: None
         """Called with the link for guests, when the server runs, and again when its address has changed."""
+        self.round_folder: Path | None = None
+        """The folder of the present vote, talk or game; see ``Round``."""
         self._ends = ExitStack()
         self._is_data_new = False
         self._unreadable = LeftOut("cannot be read")

@@ -145,6 +145,9 @@ def serve_pages(
         proxy=listening.proxy,
         is_open=is_open,
     )
+    # If one page names the group of another, the state stays with the page that the group belongs to.
+    named = {group: page.surroundings.data for page in reversed(pages) for group in groups[page]}
+    app.gateway.stores.folders = named | {page.group: page.surroundings.data for page in pages}
     for page in others:
         prefix = f"/{page.name}"
         routes = _Mounted(page, prefix, app, bool(listening.household)).routes

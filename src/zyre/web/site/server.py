@@ -7,7 +7,7 @@ import logging
 import os
 import socket
 import threading
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
@@ -54,7 +54,7 @@ if TYPE_CHECKING:
 
 from zyre.web.access.new_links import new_invitation
 
-__all__ = ["Link", "Listening", "Site", "app", "serve", "serve_folder", "start_site"]
+__all__ = ["Link", "Listening", "Site", "app", "own_groups", "serve", "serve_folder", "start_site"]
 
 #: Seconds to wait before importing zeroconf, so that the import does not delay printing the link.
 _NAME_DELAY: Final = 0.2
@@ -62,22 +62,26 @@ _NAME_DELAY: Final = 0.2
 _log = logging.getLogger("zyre")
 
 
+def own_groups(path: str | os.PathLike[str] | None, files: str | os.PathLike[str] | None) -> tuple[str, ...]:
+    """Return the group of a single HTML file, or the groups of an app, the main one first."""
+    if path is None:
+        return ()
+    source = Path(user_path(path))
+    if files is not None and source.resolve() == Path(user_path(files)).resolve():
+        return ()  # a guest may have uploaded the first page
+    return (group_of(source),) if source.is_file() else app_groups(source)
+
+
 def _for_page(
     node: BaseNode, invitation: Invitation, path: str | os.PathLike[str] | None, files: str | os.PathLike[str] | None
 ) -> Invitation:
     """Return the invitation for a site. If the caller gave no groups, they are taken from the single HTML file or the
     app. The group that is named after the file is closed to strangers, because nobody has chosen to publish in it."""
-    if invitation.groups or path is None:
+    if invitation.groups or path is None or not (groups := own_groups(path, files)):
         return invitation
-    source = Path(user_path(path))
-    if files is not None and source.resolve() == Path(user_path(files)).resolve():
-        return invitation  # a guest may have uploaded the first page
-    if source.is_file():
-        groups: tuple[str, ...] = (group_of(source),)
+    if os.path.isfile(user_path(path)):
         keep_from_strangers(node, groups[0])
-    else:
-        groups = app_groups(source)
-    return replace(invitation, groups=frozenset(groups), main=groups[0]) if groups else invitation
+    return replace(invitation, groups=frozenset(groups), main=groups[0])
 
 
 def _check_pages(path: str, files: str | os.PathLike[str] | None) -> None:
@@ -105,6 +109,10 @@ class Listening(NamedTuple):
     household: str | os.PathLike[str] | bool = False
     naming: Naming | None = None
     proxy: Proxy | None = None
+    last_port: int = 0
+    """The port of the site's last run. It is tried first, unless bookmarks have another one."""
+    has_crashed: bool = False
+    """Whether the last run has crashed. Open pages then wait at ``last_port``, so it comes before the bookmarks."""
 
 
 class Link:
@@ -280,7 +288,7 @@ class Site(Link, Closing):
         if invitation.key == self._key:
             raise InvalidConfig("the first link of this site has the same key; each link needs its own")
         if first is not None and first.main and not invitation.groups:
-            invitation = replace(invitation, groups=first.groups, main=first.main)
+            invitation = replace(invitation, groups=first.groups, main=first.main, fixed_groups=first.fixed_groups)
         self._reserve_descriptors(invitation)
         access.add(replace(invitation, is_private=private))
         self._announce()
@@ -441,15 +449,18 @@ def serve_folder(
     listening: Listening,
     rules: SiteRules,
     history: LinkHistory,
+    complete: Callable[[Invitation], Invitation] | None = None,
     **options: Any,
 ) -> Site:
-    """Like ``serve``. ``options`` are arguments for ``WebApp``."""
+    """Like ``serve``. ``complete`` adds the page's own groups to the invitation; by default, only an invitation without
+    groups gets them. ``options`` are arguments for ``WebApp``."""
     if folder is not None:
         _check_pages(folder := user_path(folder), options.get("files"))
     name = " ".join(["" if folder is None else Path(folder).resolve().name, *sorted(invitation.groups)])
-    invitation = _for_page(node, invitation, folder, options.get("files"))
-    if invitation.main and folder is not None and os.path.isdir(folder):
-        name += f" {invitation.main}"  # most apps are built into a folder of the same name
+    files = options.get("files")
+    if not invitation.groups and folder is not None and os.path.isdir(folder) and (own := own_groups(folder, files)):
+        name += f" {own[0]}"  # most apps are built into a folder of the same name
+    invitation = _for_page(node, invitation, folder, files) if complete is None else complete(invitation)
     application = WebApp(node, folder, [invitation], hosts=listening.hosts, proxy=listening.proxy, **options)
     return start_site(application, invitation, name, listening, rules, history)
 
@@ -459,7 +470,7 @@ def start_site(
 ) -> Site:
     """Start the server for an application. If other nodes serve a site with the same ``name``, pages can fail over to
     them, as far as ``rules`` permits. Raises InvalidConfig, AddressInUse, NetworkError."""
-    node, (port, address, names, tls, tls_key, household, naming, _) = application.gateway.node, listening
+    node, (port, address, names, tls, tls_key, household, naming, *_) = application.gateway.node, listening
     clock_of(node)  # start the clock now: it needs two seconds to synchronize, which would delay the first page
     addresses = application.addresses = SiteAddresses(node, address, names)
     application.guard.addresses = addresses.all_hosts
@@ -476,7 +487,8 @@ def start_site(
         # With the user's own certificate, the site gets no .local name, because the certificate would not cover it.
         if naming is not None and tls is None and not addresses.is_confined and _has_zeroconf():
             local_name = stack.enter_context(LocalName(naming))
-        listener = stack.enter_context(listen(addresses.bound, port, local_name.port if local_name else 0))
+        bookmarked = local_name.port if local_name and not listening.has_crashed else 0
+        listener = stack.enter_context(listen(addresses.bound, port, bookmarked or listening.last_port))
         if local_name is not None and port is None:
             local_name.note_port(listener.getsockname()[1])
         if household:

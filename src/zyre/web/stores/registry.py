@@ -49,6 +49,8 @@ class Stores:
         """The shared folders, by the prefix of their page."""
         self.unstored: set[str] = set()
         """Groups with a state that is not kept in ``folder``."""
+        self.folders: dict[str, Path] = {}
+        """The folder for the state of each group whose page has a data folder of its own."""
         self.guarded: set[str] = set()
         """Groups with a state in which guests with limited rights write only to maps and counters."""
         self._stores: dict[tuple[str, bool], Store] = {}
@@ -123,7 +125,8 @@ class Stores:
         raise UsageError(f"There is no store {kind!r}.")
 
     def _path(self, group: str) -> Path | None:
-        return None if self._folder is None or group in self.unstored else state_file(self._folder, group)
+        folder = self.folders.get(group, self._folder)
+        return None if folder is None or group in self.unstored else state_file(folder, group)
 
     def restore(self, invitations: Iterable[Invitation]) -> None:
         """Open the states that an earlier run has stored, so that programs get them before any page has returned."""

@@ -100,8 +100,8 @@ def web() -> None:
     "groups",
     multiple=True,
     metavar="GROUP",
-    help="Exact name of a group or topic that guests may use; may be repeated.  "
-    "[default for a FILE or an app: those that it names]",
+    help="Exact name of a group or topic that guests may use; may be repeated. "
+    "A FILE or an app also has those that it names.",
 )
 @click.option("--files", type=DrivePath(file_okay=False), metavar="DIR", help="Share this folder with the pages.")
 @click.option(
@@ -122,7 +122,7 @@ def web() -> None:
     metavar="DIR",
     help="Folder for shared states and event logs.  [default: one in ~/.zyre-pages]",
 )
-@click.option("--fresh", is_flag=True, help="Delete the stored states, logs and documents of this site first.")
+@click.option("--fresh", is_flag=True, help="First move the site's states, logs and documents to the trash.")
 @click.option("--no-reload", is_flag=True, help="Neither reload saved pages on the phones, nor print their errors.")
 @site_options
 def serve_folder(

@@ -21,6 +21,7 @@ from zyre.services.meeting.pairing_hint import omit_pairing_hints
 
 if TYPE_CHECKING:
     # Help and completion must work without the optional web packages.
+    from zyre.cli.start.web.site_links import SiteLinks
     from zyre.web.site.local_name import Naming
     from zyre.web.site.server import Listening
     from zyre.web.site.wifi import Wifi
@@ -54,7 +55,9 @@ _OPTIONS: Final = (
     click.option(
         "--key", type=Secret("key"), metavar="TEXT", help=f"Secret text in the link. It outlives a restart. {SOURCES}"
     ),
-    click.option("--keep-link/--new-link", default=None, help="Use the link of the last start, or make it invalid."),
+    click.option(
+        "--keep-link/--new-link", default=None, help="Keep one link whatever is shown, or make the link invalid."
+    ),
     click.option("--host", "hosts", multiple=True, metavar="NAME", help="Name of this computer for the link."),
     click.option("--http-address", metavar="IP", help="Listen only there, such as 127.0.0.1 behind a proxy."),
     click.option("--public-url", metavar="URL", help="Address of the site at a reverse proxy, for the link."),
@@ -97,14 +100,6 @@ class SiteSettings:
     tls_key: str | None
     events: bool
 
-    @property
-    def keeps_link(self) -> bool:
-        """Whether the site's link uses stored keys, and so survives a restart.
-
-        ``--new-link`` needs no case here, because it has already replaced the stored keys.
-        """
-        return bool(self.keep_link) or self.key is not None or self.seconds is None
-
     @contextmanager
     def network(self, radio: str = "") -> Iterator[Wifi | None]:
         """Yield the Wi-Fi network for which to show a QR code, or None. With ``--hotspot``, this computer runs that
@@ -126,7 +121,7 @@ class SiteSettings:
             found = (found if found and found.name == name else Wifi(name, password))._replace(is_for_guests=True)
         yield found
 
-    def listening(self, wifi: Wifi | None, naming: Naming, address: str | None = None) -> Listening:
+    def listening(self, wifi: Wifi | None, naming: Naming, links: SiteLinks, address: str | None = None) -> Listening:
         """Return the addresses, names and TLS settings of the HTTP server.
 
         With a hotspot, the link uses this computer's address in the hotspot's network. ``address`` is given if the page
@@ -139,7 +134,8 @@ class SiteSettings:
         hosts = (*self.hosts, *filter(None, (address, wifi.address if wifi else None)))
         named = None if self.no_local_name or proxy.url else naming._replace(title=self.settings.name or naming.title)
         bound = address if self.http_address is None else self.http_address
-        return Listening(self.http, bound, hosts, self.tls, self.tls_key, self.encrypt, named, proxy)
+        last = links.port, links.has_crashed
+        return Listening(self.http, bound, hosts, self.tls, self.tls_key, self.encrypt, named, proxy, *last)
 
     def node(self, name: str, groups: Iterable[str], store: str | None) -> zyre.Node:
         """Create the site's node."""

@@ -68,7 +68,7 @@ _cable_option = click.option("--cable", is_flag=True, help="Copy the inbox only 
 _cable_interface_option = click.option(
     "--cable-interface", default="", metavar="NAME", help="Like --cable, with only this interface."
 )
-_fresh_option = click.option("--fresh", is_flag=True, help="Begin a vote or talk without its earlier answers.")
+_fresh_option = click.option("--fresh", is_flag=True, help="Begin a vote, talk or game without its earlier results.")
 _silent_option = click.option("--silent", is_flag=True, help="Never play music on this computer, only on pages.")
 
 
@@ -112,7 +112,7 @@ def home(
         "inbox": _inbox_options(given["inbox"], given["to"], given["cable"], given["cable_interface"]),
         "notes": {"path": given["notes"]},
         "talk": {"path": given["talk"], "is_fresh": given["fresh"]},
-        "vote": {"is_fresh": given["fresh"]},
+        **{name: {"is_fresh": given["fresh"]} for name in ("vote", "game")},
         "photos": {"folder": given["photos"], "hearts": given["hearts"]},
         "door": {"command": given["door"]},
         "camera": {"source": given["camera"]},
@@ -141,10 +141,11 @@ def films(site: SiteSettings, folder: Path | None) -> None:
 
 @click.command()
 @_out_option
+@_fresh_option
 @site_options
-def game(site: SiteSettings, out: Path | None) -> None:
+def game(site: SiteSettings, out: Path | None, fresh: bool) -> None:
     """A game for all: paint the most fields in your colour."""
-    _run(site, {"game": {"out": out}})
+    _run(site, {"game": {"out": out, "is_fresh": fresh}})
 
 
 @click.command()

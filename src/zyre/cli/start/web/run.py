@@ -7,7 +7,7 @@ import math
 import shutil
 import time
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack, suppress
+from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -18,17 +18,22 @@ from zyre.cli.command_list import READY_PAGES
 from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import deadline_after, handled_events
 from zyre.cli.start.web.data_folder import SiteStore, open_site_store
+from zyre.cli.start.web.default_group import with_default_group
 from zyre.cli.start.web.obstacles import ObstacleReport
 from zyre.cli.start.web.options import SiteSettings
+from zyre.cli.start.web.page_folders import OUTPUTS, PageFolders, node_store, paths_of, subject_of
 from zyre.cli.start.web.screen import Code, Screen, side_by_side
+from zyre.cli.start.web.site_links import Purpose
 from zyre.services.circles import circles_of
 from zyre.services.runtime import runtime_of
 from zyre.support.disk.temporary import temporary_place
 from zyre.support.patterns import with_our_wildcards
 from zyre.support.plain_text import safe_join
+from zyre.support.system.command_lines import quote
 from zyre.web.access.invitation import EVERY_GROUP
 from zyre.web.access.link_history import LinkHistory, links_in_use
-from zyre.web.access.new_links import new_invitation, new_key
+from zyre.web.access.new_links import new_invitation
+from zyre.web.access.page_groups import keep_from_strangers
 from zyre.web.access.site_rules import SiteRules, has_every_group
 from zyre.web.edition import Edition
 from zyre.web.files.app_pages import app_groups
@@ -38,7 +43,7 @@ from zyre.web.site.local_name import Naming
 from zyre.web.site.page import Page, Surroundings
 from zyre.web.site.page_loading import MissingPackage, own_page, ready_page, start_program
 from zyre.web.site.page_routes import serve_pages
-from zyre.web.site.server import Link, Site, serve_folder
+from zyre.web.site.server import Link, Site, own_groups, serve_folder
 from zyre.web.site.wifi import Wifi
 from zyre.web.stores.gateway_machine import begin_lineage
 from zyre.web.stores.lineage import HEADER, Lineage
@@ -50,8 +55,8 @@ _STATUS_LINE_INTERVAL: Final = 0.25
 #: Maximum number of pending events to process at shutdown. Without a limit, a peer that keeps sending could delay the
 #: shutdown.
 _MAX_FINAL_EVENTS: Final = 100_000
-#: Options that only say where results and copies are written. Changing them does not give the site a new link.
-_OUTPUTS: Final = ("out", "to", "cable")
+#: Pages whose link ends with their round, if they are served alone.
+_ONE_ROUND: Final = ("vote", "talk")
 #: The label of the host's link, for each page that has extra controls for the host (the person running the site).
 _FOR_HOST: Final = {
     "home": "Only for you, the host",
@@ -173,15 +178,18 @@ def follow(
                 on_event(node.recv_nowait())
 
 
-def _links(
-    settings: SiteSettings, store: SiteStore, keys: tuple[str, str], has_files: bool
-) -> AbstractContextManager[LinkHistory]:
-    """Record that the site's links now use ``keys``, the guest key and the host key. This invalidates the links of
-    earlier runs that had other keys; see ``links_in_use``."""
+def _record_links(settings: SiteSettings, store: SiteStore) -> LinkHistory:
+    """Record the keys that the site's links now use. This invalidates the links of earlier runs that had other keys;
+    see ``links_in_use``."""
     if settings.key is not None and settings.keep_link is False:
         _log.warning("--new-link keeps the text of --key valid; to end that link, give all computers another text")
-    is_wanted = settings.keep_link is not None or keys[0] in (store.chosen_key, store.guest_key)
-    return links_in_use(store.history, keys, store.replaced, is_passing=not (is_wanted or has_files))
+    return links_in_use(store.history, (store.links.guest_key, store.links.host_key), store.links.replaced)
+
+
+def _rights_of(groups: tuple[str, ...], files: str | None, options: Mapping[str, Any]) -> str:
+    """Return a text for all that the link to a user's folder permits."""
+    names = (sorted({*one}) for one in (groups, options["documents"], options["functions"]))
+    return ascii((*names, files and str(Path(files).resolve()), options["read_only"], options["rights"]))
 
 
 def _new_node(settings: SiteSettings, groups: tuple[str, ...], store: str | None) -> zyre.Node:
@@ -211,24 +219,29 @@ def run_folder(
         hint = ". For slides or notes, put 'talk' or 'notes' before it" * folder.lower().endswith((".md", ".txt"))
         raise zyre.UsageError(f"{folder!r} is neither a folder, nor a file with the ending .html{hint}")
     path, develop, files = Path(folder).resolve(), not options.pop("no_reload"), options.pop("files")
+    # One folder may serve several classes or parties, so the link for one set of groups and files opens no other.
+    is_plain = not path.is_file() and not app_groups(path)
+    purpose = Purpose(rights=_rights_of(groups, files, options) if is_plain else "", seconds=settings.seconds)
     with ExitStack() as stack:
         screen = stack.enter_context(Screen(settings.as_json, settings.events))
         kept = stack.enter_context(
-            open_site_store(path.stem, str(path), store, fresh, settings.keep_link is False, settings.key)
+            open_site_store(path.stem, str(path), store, fresh, settings.keep_link, settings.key, purpose)
         )
+        if fresh and kept.data and kept.claim.has_data:
+            screen.hint(f"The earlier data is in the trash: zyre trash {quote(str(kept.data))}")
         if kept.data and options["documents"]:
             # Save the site's edition now, so that a later run with --fresh can recognize this run's edits as old.
             Edition(kept.data).try_to_save()
-        is_kept = settings.keeps_link
-        key = kept.chosen_key if kept.chosen_key is not None else kept.guest_key if is_kept else new_key()
-        host_key = kept.host_key if is_kept else new_key()
-        history = stack.enter_context(_links(settings, kept, (key, host_key), files is not None))
+        links, history = kept.links, _record_links(settings, kept)
         wifi = stack.enter_context(settings.network())
         node = _new_node(settings, groups, None if kept.data is None else str(kept.data / "node.db"))
         runtime_of(node).host.restrict_header(HEADER)
         node.set_header(HEADER, "1")
         stack.enter_context(node)
+        key, own = links.guest_key, own_groups(folder, files)
         invitation = new_invitation(groups, seconds=settings.seconds, guests=settings.guests, key=key, **options)
+        if path.is_file() and own and own[0] not in groups:
+            keep_from_strangers(node, own[0])
         rules, is_own = SiteRules(circles_of(node), screen.notice), partial(has_every_group, node)
         lineage = Lineage(
             kept.claim, kept.lineage, rules.circles, lambda: runtime_of(node).host.roster, screen.notice, is_own
@@ -238,17 +251,20 @@ def run_folder(
         # Name a built app after its first group, because its folder is usually just called "dist".
         title = next(iter(app_groups(path)), path.stem)
         naming = Naming(title, "" if store else "\0".join([str(path), *sorted(groups)]), store)
-        site = serve_folder(node, folder, invitation, settings.listening(wifi, naming), rules, history, **more)
+        complete = partial(with_default_group, page=path, own=own, data=kept.data)
+        listening = settings.listening(wifi, naming, links)
+        site = serve_folder(node, folder, invitation, listening, rules, history, complete, **more)
         stack.callback(site.close)
+        stack.enter_context(links.running(site.port))
         site.show_wifi(shown := None if settings.no_wifi else wifi)
         host = None
         if options["rights"] != "all":
             link = site.invite(
-                groups,
+                () if own or {*groups} - {EVERY_GROUP} else groups,  # by default, it has the groups of the first link
                 seconds=settings.seconds,
                 documents=options["documents"],
                 functions=options["functions"],
-                key=host_key,
+                key=links.host_key,
                 private=True,
             )
             host = HostLink("Only for you, with all rights", link)
@@ -278,38 +294,55 @@ def run_pages(
     is_direct = len(ready) + len(own) == 1
     name = next(iter(ready), "page") if is_direct else "home"
     # A link that survives a restart must not give access to other files than before, nor a home page's link to another
-    # door or camera. So these arguments select the site's data folder, which holds the keys of its links.
-    given = [value for options in ready.values() for option, value in options.items() if option not in _OUTPUTS]
-    places = sorted(str(path.resolve()) for path in (*own, *given) if isinstance(path, Path))
+    # door or camera. So these arguments select the site's folder, which holds the keys of its links.
+    given = [value for options in ready.values() for option, value in options.items() if option not in OUTPUTS]
+    shown_paths = (path for options in ready.values() for path in paths_of(options))
+    places = sorted(map(str, (*(path.resolve() for path in own), *shown_paths)))
     places += [value for value in given if isinstance(value, str) and value and not is_direct]
     interfaces = [options["interface"] for options in ready.values() if "interface" in options]
     places += interfaces  # each door to the Internet has its own link and guests
+    purpose = Purpose(subject_of(name, ready.get(name, {})), seconds=settings.seconds)
     with ExitStack() as stack:
         screen = stack.enter_context(Screen(settings.as_json, settings.events))
         kept = stack.enter_context(
-            open_site_store(name, "\0".join(places), None, has_new_keys=settings.keep_link is False, key=settings.key)
+            open_site_store(name, "\0".join(places), None, False, settings.keep_link, settings.key, purpose)
         )
         data = kept.data or Path(stack.enter_context(TemporaryDirectory(prefix="zyre-", dir=temporary_place())))
         data.mkdir(exist_ok=True)
-        guest_key, host_key = (kept.guest_key, kept.host_key) if settings.keeps_link else (new_key(), new_key())
-        key = guest_key if kept.chosen_key is None else kept.chosen_key
-        history = stack.enter_context(_links(settings, kept, (key, host_key), True))
+        links, history = kept.links, _record_links(settings, kept)
+        key, folders = links.guest_key, PageFolders(stack, data, purpose.name, kept.data is not None)
+        own_folders = [(path, folders.of_own(path)) for path in own]
         wifi = stack.enter_context(settings.network(*interfaces))
-        node = settings.node(name, (), str(data / "node.db") if own else None)
+        node = settings.node(name, (), node_store([folder for _, folder in own_folders]))
         announce_pages(node, ready)
         stack.enter_context(node)
         is_encrypted = settings.encrypt or settings.tls is not None
         rules = SiteRules(circles_of(node), screen.notice)
-        former_key = "" if history.ended_keys and settings.key is None else kept.chosen_key or kept.guest_key
-        rounds = kept.rounds if key in (kept.chosen_key, kept.guest_key) else None
-        surroundings = Surroundings(node, data, key, screen.result, is_direct, is_encrypted, rules, former_key, rounds)
-        pages = _start_programs(stack, surroundings, ready, own)
+        former_key = key if settings.key is not None else "" if history.ended_keys else next(iter(links.lasting), "")
+        surroundings = Surroundings(
+            node,
+            data,
+            key,
+            screen.result,
+            is_direct,
+            is_encrypted,
+            rules,
+            former_key,
+            kept.rounds,
+            ended_keys=history.ended_keys - links.valid_keys,
+            is_link_new=settings.keep_link is False,
+            is_timed=links.is_timed,
+        )
+        if name in _ONE_ROUND:
+            surroundings = surroundings._replace(end_link_at=links.end_at)
+        pages = _start_programs(stack, surroundings, folders, ready, own_folders)
         invitation = new_invitation(seconds=settings.seconds, guests=settings.guests, key=key, functions=functions)
         naming = Naming(pages[0].name, "\0".join([*places, pages[0].group if is_named else ""]))
-        listening = settings.listening(wifi, naming, pages[0].address)
-        site, link = serve_pages(pages, invitation, host_key, listening, history, settings.settings.is_open)
+        listening = settings.listening(wifi, naming, links, pages[0].address)
+        site, link = serve_pages(pages, invitation, links.host_key, listening, history, settings.settings.is_open)
         site.show_wifi(shown := None if settings.no_wifi else wifi)
         stack.callback(site.close)
+        stack.enter_context(links.running(site.port))
         words = _FOR_HOST.get(name, _FOR_HOST["home"] if own else "")
         host = HostLink(words, link, "Only for the speaker" * (name == "talk")) if words else None
 
@@ -325,9 +358,14 @@ def run_pages(
 
 
 def _start_programs(
-    stack: ExitStack, surroundings: Surroundings, ready: Mapping[str, Mapping[str, Any]], own: Sequence[Path]
+    stack: ExitStack,
+    surroundings: Surroundings,
+    folders: PageFolders,
+    ready: Mapping[str, Mapping[str, Any]],
+    own: Sequence[tuple[Path, Path]],
 ) -> list[Page]:
-    """Start the server-side program of each page. Returns the pages, with the home page first if there is one."""
+    """Start the server-side program of each page. ``own`` has the path and the data folder of each page of the user.
+    Returns the pages, with the home page first if there is one."""
     pages: list[Page] = []
 
     def start(page: Page, options: Mapping[str, Any]) -> Page:
@@ -335,15 +373,16 @@ def _start_programs(
         start_program(page, **options)
         return page
 
-    for path in own:
-        page = own_page(path, surroundings)
+    for path, data in own:
+        page = own_page(path, surroundings._replace(data=data))
         if any(other.name == page.name for other in pages) or page.name in ready:
             remedy = f"add '--without {page.name}'" if page.name in READY_PAGES else "rename one"
             raise zyre.UsageError(f"two pages have the name {page.name!r}; {remedy}")
         pages.append(start(page, {}))
     for name, options in ready.items():
         try:
-            pages.append(start(ready_page(name, surroundings), options))
+            page = ready_page(name, surroundings._replace(data=folders.of_ready(name, options)))
+            pages.append(start(page, options))
         except (zyre.StoreError, MissingPackage) as error:
             if surroundings.is_direct:
                 raise

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import logging
 from collections import deque
-from hashlib import blake2b
-from pathlib import Path
+from contextlib import suppress
 from typing import Final
 
 from zyre.support.disk.checked_text import read_records, write_records
+from zyre.web.site.page import Page
+from zyre.web.site.page_trash import PageTrash
 
 __all__ = ["History"]
 
@@ -20,21 +21,27 @@ _log = logging.getLogger("zyre")
 
 
 class History:
-    """The messages of ``group`` for the link with this ``key``. A new link is for other guests, so it begins empty."""
+    """The latest messages of a chat. If their link has ended, they go to the trash, so that the guests of the next link
+    don't get them."""
 
-    def __init__(self, path: Path, key: str, group: str) -> None:
-        self._path = path
-        self._audience = blake2b(ascii((key, group)).encode(), digest_size=8).hexdigest()
+    def __init__(self, page: Page) -> None:
+        self._path, trash = page.data / "last.messages", PageTrash(page.data)
         try:
-            stored = read_records(path, _TITLE, loss="the chat begins empty", remedy="Check the disk") or {}
+            stored = read_records(self._path, _TITLE, loss="the chat begins empty", remedy="Check the disk") or {}
         except OSError as error:
-            _log.warning("%s cannot be read (%s), so the chat begins empty", path, error.strerror)
+            _log.warning("%s cannot be read (%s), so the chat begins empty", self._path, error.strerror)
             stored = {}
-        self._saved: list[dict[str, str]] = stored.get(self._audience, [])
-        self.messages = deque(self._saved, maxlen=_MAX_MESSAGES)
+        self._saved = stored.get("chat", {"link": "", "messages": []})
+        has_ended = page.surroundings.has_ended(self._saved["link"])
+        with suppress(OSError):
+            trash.expire()
+            if has_ended:
+                trash.remove(self._path, by="a new link")
+        self._link = page.surroundings.key_for(self._saved["link"])
+        self.messages: deque[dict[str, str]] = deque(() if has_ended else self._saved["messages"], _MAX_MESSAGES)
 
     def save(self) -> None:
-        """Write the messages, if they have changed. Raises OSError."""
-        if (messages := list(self.messages)) != self._saved:
-            write_records(self._path, _TITLE, {self._audience: messages})
-            self._saved = messages
+        """Write the messages, if they or their link have changed. Raises OSError."""
+        if self.messages and (chat := {"link": self._link, "messages": list(self.messages)}) != self._saved:
+            write_records(self._path, _TITLE, {"chat": chat})
+            self._saved = chat

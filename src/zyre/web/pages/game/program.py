@@ -10,14 +10,16 @@ from pathlib import Path
 
 from zyre.support.plain_text import counted
 from zyre.web.pages.results import Rows, save_results
+from zyre.web.pages.rounds import Round
 from zyre.web.site.page import Page
 
 __all__ = ["start"]
 
 
-def start(page: Page, out: Path | None = None) -> None:
-    """Save each round in the file ``out``."""
+def start(page: Page, out: Path | None = None, is_fresh: bool = False) -> None:
+    """Save each round in the file ``out``. A restart continues the tournament, unless ``is_fresh`` is set."""
     page.group, page.rights = "PAINT", "all"
+    tournament = Round(page, "", is_fresh, kept="results")
     results = page.state.map("results")
 
     def rows() -> Rows:
@@ -30,4 +32,4 @@ def start(page: Page, out: Path | None = None) -> None:
         ]
 
     page.status = lambda: counted(len(results), "round") if results else ""
-    save_results(page, out, ("round", "player", "fields"), rows)
+    tournament.follow(rows, lambda: False, save_results(page, out, ("round", "player", "fields"), rows))
