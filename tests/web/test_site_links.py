@@ -5,12 +5,13 @@ import time
 from contextlib import ExitStack
 
 import pytest
+from click.testing import CliRunner
 
+from zyre.cli import cli
 from zyre.cli.start.web import site_links
 from zyre.cli.start.web.data_folder import open_site_store
 from zyre.cli.start.web.default_group import with_default_group
 from zyre.cli.start.web.site_links import Purpose, SiteLinks
-from zyre.files.trash.restoring import Trash
 from zyre.web.access.new_links import new_invitation
 from zyre.web.stores.registry import state_file
 
@@ -85,7 +86,8 @@ def test_a_fresh_start_can_be_undone(tmp_path):
     log.write_text("first")
     with open_site_store("game", "", str(tmp_path), is_fresh=True) as store:
         assert not log.exists()
-    assert not Trash(store.data).restore().problems
+    store.data.rename(tmp_path / "newer")
+    assert CliRunner().invoke(cli, ["trash", str(store.data), "--restore"]).exit_code == 0
     assert log.read_text() == "first"
 
 
