@@ -439,7 +439,7 @@ def serve(
     rules = SiteRules(circles_of(node), may_add_names=partial(has_every_group, node))
     history = LinkHistory(key is None and files is None)
     options = {"limits": limits, "latest": latest, "files": files, "store": store, "develop": develop}
-    return serve_folder(node, folder, invitation, listening, rules, history, is_open=open, **options)
+    return serve_folder(node, folder, invitation, listening, rules, history, None, is_open=open, **options)
 
 
 def serve_folder(
