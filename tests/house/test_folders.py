@@ -36,7 +36,7 @@ MAY_LIST = {
     "support.disk.file_attributes": "moves a folder to another disk as a whole, and fails if any entry does",
     "support.inherited": "/dev/fd",
     "web.files.library": "files of the package",
-    "web.pages.music.program": "its own songs, of which only the names count",
+    "web.pages.music.songs": "its own songs, of which only the names count",
     "web.pages.results": "names its own last file, and opens nothing",
     "web.pages.rounds": "its own folders",
     "web.pages.talk.slide_files": "looks for one name in another case, and opens nothing",

@@ -152,6 +152,16 @@ def test_a_new_link_ends_all_passwords_and_a_phone_keeps_its_files(web, guest, t
 
 
 @pytest.mark.slow
+def test_a_new_link_with_the_same_key_ends_the_password_of_the_host(web, tmp_path):
+    passwords = []
+    for options in (), (), ("--new-link",):
+        host = web("inbox", tmp_path, "--key", "the printed code", *options)
+        passwords.append(host.record("webdav")["password"])
+        host.stop()
+    assert passwords[0] == passwords[1] != passwords[2]
+
+
+@pytest.mark.slow
 def test_an_upload_to_a_killed_inbox_leaves_no_file_after_the_restart(web, tmp_path):
     host = web("inbox", tmp_path)
     account = base64.b64encode(f"zyre:{host.record('webdav')['password']}".encode()).decode()

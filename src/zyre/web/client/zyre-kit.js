@@ -1,6 +1,7 @@
 // Parts that several ready pages use. They are no interface for other pages, and may change.
 import { STAGE } from "./zyre-devices.js";
 import { explain, make } from "./page.js";
+import { actsOn } from "./zyre-taps.js";
 
 export { addKeyOnClick, realHash } from "./zyre-alias.js";
 export { showCodes } from "./zyre-invite.js";
@@ -30,6 +31,7 @@ let toasts;
 /** Shows a message at the lower edge. With an `action`, it has a button for ten seconds. */
 export function toast(text, label, action) {
   const button = label ? [make("button", { onclick: () => (element.remove(), action()) }, label)] : [];
+  if (label) actsOn(button[0], "");
   const element = make("div", { className: "toast" }, make("bdi", {}, text), ...button);
   document.querySelector(".progress.closes")?.click(); // it has the same place
   toasts ??= make("div", { className: "toasts", role: "status" });

@@ -113,7 +113,7 @@ def home(
         "notes": {"path": given["notes"]},
         "talk": {"path": given["talk"], "is_fresh": given["fresh"]},
         **{name: {"is_fresh": given["fresh"]} for name in ("vote", "game")},
-        "photos": {"folder": given["photos"], "hearts": given["hearts"]},
+        "photos": {"folder": given["photos"], "hearts": given["hearts"], "inbox": given["inbox"]},
         "door": {"command": given["door"]},
         "camera": {"source": given["camera"]},
         "music": {"is_silent": given["silent"]},

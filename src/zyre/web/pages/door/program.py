@@ -61,7 +61,7 @@ def start(
 
         guests = GuestList(_store(page, "guests"), terms, places)
         arrivals = start_internet_door(page, interface, guests, command)
-    save_results(page, out, _COLUMNS, arrivals.copy)
+    save_results(page, out, _COLUMNS, arrivals.copy, is_log=True)
 
 
 def _store(page: Page, suffix: str) -> Path:

@@ -66,8 +66,11 @@ class Accounts:
         self._key, former = page.surroundings.key, page.surroundings.former_key
         # The accounts that version 0.3 has stored name no link.
         link = self._key if former is None else former
+        ended = {uuid for uuid, one in self._accounts.items() if one.get("link", link) != self._key}
+        if page.surroundings.is_link_new:  # the host's link is new, even if --key has kept that of the guests
+            ended.add(HOST)
         renewed = {
-            uuid: one | {"link": self._key} | ({} if one.get("link", link) == self._key else _new_password())
+            uuid: one | {"link": self._key} | (_new_password() if uuid in ended else {})
             for uuid, one in self._accounts.items()
         }
         if renewed != self._accounts:

@@ -16,6 +16,7 @@ from zyre.web.pages.inbox.overview import Overview
 from zyre.web.pages.inbox.returning import Returning
 from zyre.web.pages.results import make_home_folder
 from zyre.web.site.page import Page
+from zyre.web.site.page_trash import PageTrash
 
 if TYPE_CHECKING:
     from zyre.web.pages.inbox.backup.copier import Copier
@@ -39,7 +40,8 @@ def start(page: Page, folder: Path | None = None, to: str | None = None, cable: 
     copier = _copier(page, contents, to, cable) if to else None
     returning = Returning(accounts, folder)
     overview = Overview(page, contents, accounts, copier, returning)
-    page.mounts["dav"] = dav = Dav(contents, page.trash(folder), Logins(accounts.logins), accounts.on_file)
+    trash = PageTrash(folder)  # it never expires, because a mistake on a phone may go unnoticed for months
+    page.mounts["dav"] = dav = Dav(contents, trash, Logins(accounts.logins), accounts.on_file)
     page.on_end(dav.close)
     page.call(accounts.recover)
     page.call(accounts.passwords)

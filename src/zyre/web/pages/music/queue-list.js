@@ -88,6 +88,5 @@ export class QueueList {
     const undo = trying(() => this.#party.restore(id));
     if (!(await this.#party.remove(id))) return;
     toast(t("removed", { title }), t("undo"), undo);
-    actsOn(find(".toast button"), id); // the second half of a double tap would remove the song that lies below it
   }
 }
