@@ -1,7 +1,8 @@
 """The questions of a vote or a talk, and the counting of their answers.
 
 The answers to a question are a map in the shared state, keyed by the uuid of each guest. So a guest has only one
-answer, and all pages and computers get the same count. ``zyre-question.js`` reads the tally of that map.
+answer, and all pages and computers get the same count. ``zyre-question.js`` reads the tally of that map
+while the question is open, and ``ballots.py`` decides what counts after that.
 """
 
 from __future__ import annotations
@@ -9,13 +10,15 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from hashlib import blake2b
 from typing import Any, Final
 
-__all__ = ["KINDS", "answers_name", "count_answers", "new_question"]
+__all__ = ["DEFAULT_SECONDS", "KINDS", "answers_name", "count_answers", "hidden_among", "new_question"]
 
 KINDS: Final = ("one", "several", "scale", "words", "text")
+#: The length of a quiz's countdown, unless the speaker sets another.
+DEFAULT_SECONDS: Final = 30
 
 _UUID: Final = re.compile(r"[0-9A-F]{32}\Z")
 _DOTLESS_I: Final = "\N{LATIN SMALL LETTER DOTLESS I}"
@@ -51,6 +54,13 @@ def count_answers(question: Mapping[str, Any], answers: Mapping[str, Any]) -> di
     if question["options"]:
         return dict(counts)
     return dict(_by_frequency(_merge_spellings(counts) if question["kind"] == "words" else counts))
+
+
+def hidden_among(question: Mapping[str, Any], texts: Collection[str], hidden: Collection[str]) -> set[str]:
+    """Return those of the counted texts that the speaker has hidden. A word is hidden in all its spellings."""
+    key_of = _keys_among([*texts, *hidden]) if question["kind"] == "words" else str
+    keys = set(map(key_of, hidden))
+    return {text for text in texts if key_of(text) in keys}
 
 
 def _by_frequency(counts: Mapping[str, int]) -> list[tuple[str, int]]:

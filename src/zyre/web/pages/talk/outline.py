@@ -17,6 +17,7 @@ from markdown_it import MarkdownIt
 
 from zyre.web.pages.questions import KINDS
 from zyre.web.pages.talk.notes import HEADING, OTHER_RULE, RULE, Line, divider_of, warn
+from zyre.web.pages.talk.question_lines import kind_in, scale_of, seconds_in, warn_if_near
 
 __all__ = ["Asked", "divide", "divide_questions", "take_question"]
 
@@ -24,7 +25,6 @@ __all__ = ["Asked", "divide", "divide_questions", "take_question"]
 #: code. Unlike markdown-it, that function does not let an unclosed fence swallow all later slides.
 _BLOCKS: Final = MarkdownIt("js-default").disable(["code", "fence", "table", "reference", "inline"])
 _OPTION: Final = re.compile(r"\[([ x])\] (.+)")
-_KIND: Final = re.compile(r"\s*[?\uff1f]\s*(\w+)(?:\s+(\d{1,2})\s*(?:\\?[-\u2010-\u2014\u2212]|to)\s*(\d{1,2}))?\s*")
 _ITEM: Final = re.compile(r"\s*- \[[ x]\] ")
 _ASKS: Final = re.compile(r"\S.*[?\uff1f\u061f]")
 #: Hyphens below a text suggest an underlined heading if their length differs from the text's by at most this many
@@ -38,6 +38,8 @@ class Asked(NamedTuple):
     kind: str
     options: dict[str, bool]
     """The Markdown of each option, and whether it is right."""
+    seconds: int | None = None
+    """The length of the countdown, if the slide sets one."""
 
 
 class _Block(NamedTuple):
@@ -70,13 +72,13 @@ def divide(lines: list[Line], heading_level: int) -> list[list[Line]]:
 def divide_questions(lines: list[Line]) -> list[list[Line]]:
     """Divide a slide that has a further question below the options of the first."""
     texts = ["" if line.is_code else line.text for line in lines]
-    kinds = {at: mark[1].lower() for at, text in enumerate(texts) if (mark := _KIND.fullmatch(text))}
+    kinds = {at: kind for at, text in enumerate(texts) if (kind := kind_in(text))}
     if "none" in kinds.values():
         return [lines]
     answers = [at for at, text in enumerate(texts) if _ITEM.match(text) or kinds.get(at) in ("scale", "words", "text")]
     starts = [0]
     for above, below in pairwise(answers):
-        between = [at for at in range(above + 1, below) if texts[at][:1].strip() and at not in kinds]
+        between = [at for at in range(above + 1, below) if texts[at][:1].strip() and not _is_setting(texts[at])]
         if asking := [at for at in between if _ASKS.match(texts[at])]:
             starts.append(min(asking + [at for at in between if texts[at].startswith("#")]))
         elif between:
@@ -91,15 +93,39 @@ def take_question(lines: list[Line]) -> tuple[Asked, list[Line]]:
     flat = [line._replace(text=line.text.lstrip()) for line in lines]  # an option may have any indent
     paragraphs = [block for block in _blocks(flat) if block.tag == "p"]
     boxes = {block.first: box for block in paragraphs if block.begins_item and (box := _OPTION.match(block.text))}
-    marks = {at: mark for at, line in enumerate(lines) if not line.is_code and (mark := _KIND.fullmatch(line.text))}
+    settings = {at: line for at, line in enumerate(lines) if not line.is_code and _is_setting(line.text)}
+    kinds = {at: kind for at, line in settings.items() if (kind := kind_in(line.text))}
     asked = Asked("", _options(boxes.values()))
-    for index, mark in marks.items():
+    for index, kind in kinds.items():
         below = _options(box for at, box in boxes.items() if at > index)
-        asked = _with_kind(asked, mark, lines[index].number, below)
+        asked = _with_kind(asked, kind, lines[index], below)
         if asked.kind == "none":
             asked, boxes = Asked("", {}), {}
             break
-    return asked, [line for index, line in enumerate(lines) if index not in marks and index not in boxes]
+    others = [line for index, line in enumerate(lines) if index not in settings and index not in boxes]
+    if "none" not in kinds.values():
+        _warn_of_options(asked, {lines[at].number: box[2].strip() for at, box in boxes.items()})
+        for line in others:
+            warn_if_near(line)
+        for index in list(kinds)[:-1]:
+            warn(lines[index].number, "a slide has one kind of question, so only the last of these lines counts")
+    times = [seconds_in(line.text) for at, line in settings.items() if at not in kinds]
+    return asked._replace(seconds=times[-1] if times else None), others
+
+
+def _is_setting(text: str) -> bool:
+    return bool(kind_in(text)) or seconds_in(text) is not None
+
+
+def _warn_of_options(asked: Asked, options: dict[int, str]) -> None:
+    """Warn of options that the room cannot choose as they are written. ``options`` has them by their lines."""
+    seen = set()
+    for number, option in options.items():
+        if option in seen or option not in asked.options or asked.kind in ("words", "text"):
+            warn(number, "this option is left out, because it is repeated or does not fit the kind of question")
+        elif len(asked.options) == 1 or re.search(r"\s\[[ xX]\]\s", option):
+            warn(number, "a question needs several options, each in a line of its own")
+        seen.add(option)
 
 
 def _with_whole_options(lines: list[Line]) -> list[Line]:
@@ -116,20 +142,22 @@ def _with_whole_options(lines: list[Line]) -> list[Line]:
 
 
 def _options(boxes: Iterable[re.Match[str]]) -> dict[str, bool]:
-    return {box[2].strip(): box[1] == "x" for box in boxes}
+    options: dict[str, bool] = {}
+    for box in boxes:
+        options[box[2].strip()] = box[1] == "x" or options.get(box[2].strip(), False)
+    return options
 
 
-def _with_kind(asked: Asked, mark: re.Match[str], number: int, below: dict[str, bool]) -> Asked:
+def _with_kind(asked: Asked, kind: str, line: Line, below: dict[str, bool]) -> Asked:
     """Apply a line such as ``? scale 1-5``, which sets the kind of a question. A scale gets its numbers as options,
     followed by the options ``below`` that line, such as "No idea"."""
-    kind = mark[1].lower()
+    number = line.number
     if kind not in (*KINDS, "none"):
         raise ValueError(f"line {number}: there is no question '? {kind}'; the kinds are {', '.join(KINDS)}, none")
     if kind in ("one", "several") and not asked.options:
         raise ValueError(f"line {number}: this question needs options, such as '- [ ] Yes'")
     if kind == "scale":
-        first, last = sorted((int(mark[2] or 1), int(mark[3] or 5)))
-        return Asked(kind, dict.fromkeys(map(str, range(first, last + 1)), False) | below)
+        return Asked(kind, dict.fromkeys(scale_of(line), False) | below)
     return Asked(kind, asked.options)
 
 
@@ -164,7 +192,7 @@ def _is_at_margin(block: _Block, lines: list[Line]) -> bool:
 def _stands_alone(heading: _Block, lines: list[Line]) -> bool:
     above = lines[heading.first - 1].text if heading.first else ""
     is_one_line = heading.last == heading.first + 1 and _is_at_margin(heading, lines)
-    return is_one_line and not above.strip("-*_ ") and not _KIND.fullmatch(heading.text)
+    return is_one_line and not above.strip("-*_ ") and not _is_setting(heading.text)
 
 
 def _without_false_headings(blocks: list[_Block], lines: list[Line]) -> Iterator[_Block]:

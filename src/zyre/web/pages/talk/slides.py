@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any, Final, NamedTuple
 
-from zyre.web.pages.questions import new_question
+from zyre.web.pages.questions import DEFAULT_SECONDS, new_question
 from zyre.web.pages.talk.notes import Line, collect_warnings, read_lines
 from zyre.web.pages.talk.other_programs import (
     heading_level,
@@ -83,8 +83,11 @@ def _read(text: str) -> Iterator[_Located]:
         raise ValueError(f"line {parts[MAX_SLIDES][0].number}: a talk can have {MAX_SLIDES} slides")
     references = references_in([_joined(part) for part in parts])
     titles: Counter[str] = Counter()
+    seconds = DEFAULT_SECONDS
     for part in parts:
-        found = _slide(part, references, titles)
+        asked, others = take_question(part)
+        seconds = seconds if asked.seconds is None else asked.seconds
+        found = _slide(part, asked._replace(seconds=seconds), others, references, titles)
         if found.slide.html or found.slide.question or found.slide.notes:
             yield found
             titles[found.slide.title] += 1
@@ -94,17 +97,20 @@ def _joined(lines: list[Line]) -> str:
     return "\n".join(line.text for line in lines)
 
 
-def _slide(lines: list[Line], references: dict[str, Any], earlier_titles: Counter[str]) -> _Located:
+def _slide(
+    lines: list[Line], asked: Asked, others: list[Line], references: dict[str, Any], earlier_titles: Counter[str]
+) -> _Located:
     notes = "\n".join(note for line in lines for note in line.notes if not is_directive(note))
-    asked, others = take_question(lines)
     title, html, files = render(_joined(others), references)
     labels = _labels(asked)
     right = [labels[option] for option, is_right in asked.options.items() if is_right]
+    right = [] if asked.kind in ("words", "text") else right
     question = None
     if asked.kind or labels:
         kind = asked.kind or ("several" if len(right) > 1 else "one")
         choices = [] if kind in ("words", "text") else list(labels.values())
         question = new_question(title, choices, kind, earlier_titles[title]) | {"isQuiz": bool(right)}
+        question |= {"seconds": asked.seconds} if right else {}
     return _Located(Slide(title, html, question, right, notes, files), lines[0].number)
 
 
