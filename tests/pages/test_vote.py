@@ -157,3 +157,61 @@ def test_after_a_restart_without_data_phones_repeat_their_vote_or_show_the_next_
     web("vote", "When?", "Today", "Never", "--key", "w7hq3mzk", "--http", first.http)
     shows(phone, "Today", "Never")
     choose(phone, "Never")
+
+
+def cut(page):
+    page.run("window.Socket = WebSocket, window.WebSocket = class { close() {} }, dispatchEvent(new Event('offline'))")
+    page.says("Connection lost")
+
+
+def reconnect(page):
+    page.run("window.WebSocket = Socket, dispatchEvent(new Event('online'))")
+
+
+@pytest.mark.slow
+def test_only_guests_vote_and_each_phone_shows_what_was_counted(web, browser):
+    host = web("vote", "Where?", "Inside", "Outside")
+    mia, projector = browser.open(host.url), browser.open(host.host_url, PROJECTOR)
+    laptop = browser.open(host.url, PROJECTOR)
+    for screen in (projector, laptop):
+        screen.click("Outside")
+    choose(mia, "Inside")
+    shows(projector, "Inside 100% 1 vote", "Outside 0% 0 votes")
+    assert "Answer on this device" not in projector.text()
+    laptop.tap("Answer on this device")
+    choose(laptop, "Inside")
+    cut(mia)
+    mia.tap("Outside")
+    projector.tap("End the vote")
+    laptop.says("This is the result")
+    reconnect(mia)
+    mia.says("was not counted")
+    assert mia.run("document.querySelector('[aria-pressed=true] bdi').innerText") == "Inside"
+    for page in (mia, projector):
+        shows(page, "Inside 100% 2 votes", "Outside 0% 0 votes")
+    assert result(host) == {"Inside": 2, "Outside": 0}
+
+
+@pytest.mark.slow
+def test_the_file_has_the_questions_from_before_a_crash(web, guest, tmp_path):
+    arguments = "vote", "Where?", "Lake", "Hill", "--key", "w7hq3mzk"
+    first = web(*arguments, "--out", out := tmp_path / "first.csv")
+    where = new_question("Where?", ["Lake", "Hill"])
+    mia, chair = guest(first.url), guest(first.host_url)
+    assert not mia.write({mia.uuid: "Lake"}, answers_name(where))
+    chair.call("close", question=where["id"])
+    chair.call("reopen", question=where["id"])
+    assert not mia.write({mia.uuid: "Hill"}, answers_name(where))
+    for text in ("When?", "Who?"):
+        chair.call("ask", text=text, options=["a", "b"])
+    until(lambda: out.exists() and "Who?" in out.read_text("utf-8"))
+    chair.call("close", question=where["id"])  # a tap that was meant for an earlier question
+    assert not mia.write({mia.uuid: "Lake"}, answers_name(where))
+    first.process.kill()
+    first.process.wait()
+    (second := web(*arguments)).stop()
+    assert table(second.record("saved")["path"])[1:] == [
+        ["Where?", "Lake", "0"],
+        ["Where?", "Hill", "1"],
+        *([text, option, "0"] for text in ("When?", "Who?") for option in "ab"),
+    ]

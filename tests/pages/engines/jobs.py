@@ -39,7 +39,7 @@ def start_party(stack, port, folder, names, is_encrypted=False):
     for place in places.values():
         place.mkdir()
     places |= {"notes": folder / "notes.md", "talk": folder / "talk.md", "door": "echo Room 214"}
-    places["talk"].write_text("# Tides\n\n---\n\n# Which is a planet?\n\n- [ ] Moon\n- [x] Mars\n")
+    places["talk"].write_text("# Tides\n\n---\n\n# Which is a planet?\n\n- [ ] Moon\n- [x] Mars\n? time none\n")
     if "camera" in names and not is_encrypted:
         places["camera"] = film(folder / "room.mp4", 20)
     if "films" in names:
@@ -170,9 +170,17 @@ def talk(phone, party):
     phone.go(below(party.host.host_url, "talk"))
     phone.says("Questions (1)")
     phone.tap("Next")
+    phone.says("Mars")
+    phone.go("about:blank")
+    phone.go(below(party.host.url, "talk"))
+    phone.fill("#name", "Mia")
+    phone.tap("Play")
     phone.tap("Mars")
+    phone.says("Yours counts")
+    phone.go("about:blank")
+    phone.go(below(party.host.host_url, "talk"))
     phone.tap("Show the answer")
-    phone.says("Your answer is right")
+    phone.says("100%")
 
 
 def camera(phone, party):

@@ -115,7 +115,7 @@ def test_a_talk_continues_until_its_last_slide(command, web, guest, tmp_path):
 
     def votes(host):
         host.stop()
-        return table(host.record("saved")["path"])[1][-1]
+        return table(host.record("saved")["path"])[1][3]
 
     start_and_answer().kill()
     assert votes(start_and_answer()) == "2"

@@ -90,6 +90,7 @@ def test_a_phone_hides_the_hosts_key_and_guests_keep_their_links(web, browser):
     assert not opens(shown)
     phone.go("about:blank")
     phone.go(shown)
+    phone.tap("Answer on this device")
     phone.tap("Here")
     guests[1].says("100%")
     assert [page.run("location.href") for page in guests] == [host.url] * 2

@@ -26,4 +26,4 @@ def test_the_answers_stay_with_their_question(web, guest, tmp_path, monkeypatch)
     host = web("talk", path, "--key", "opensesame")
     assert [slide["question"]["id"] for slide in guest(host.url).call("slides") if slide["question"]] == ids
     host.stop()
-    assert [row[-1] for row in table(host.record("saved")["path"])[1:]] == ["1", "1"]
+    assert [row[3] for row in table(host.record("saved")["path"])[1:]] == ["1", "1"]

@@ -4,6 +4,7 @@ import pytest
 
 from tests.cli.command import run
 from tests.pages.content import PLACE, photo
+from tests.pages.talk.test_quiz import turn
 from tests.pages.test_vote import table
 from tests.support.nodes import until
 from tests.web.browser import PROJECTOR
@@ -125,8 +126,8 @@ def test_the_room_takes_part_in_a_talk(web, browser, tmp_path):
     projector.says("100%")
     mia.says("Your answer is not right")
     mia.until("document.querySelector('.options button:last-child:disabled')?.innerText.includes('Right')")
-    for title in ("Code", "One word?"):
-        projector.press("ArrowRight")
+    for title in ("Podium", "Code", "One word?"):
+        turn(projector)
         mia.says(title)
     mia.fill("#question input", " Great, rude ")
     mia.press()
@@ -140,11 +141,12 @@ def test_the_room_takes_part_in_a_talk(web, browser, tmp_path):
     speaker.tap("Questions (1)")
     speaker.until("document.querySelector('.like').innerText === '1'")
     host.stop()
-    assert table(host.record("saved")["path"])[1:] == [
+    assert [row[:4] for row in table(host.record("saved")["path"])[1:9]] == [
         ["2", "Which is a planet?", "Moon", "1"],
         ["2", "Which is a planet?", "Mars", "0"],
         ["4", "One word?", "Great", "1"],
         ["4", "One word?", "rude", "1"],
+        *(["5", "How was it?", number, "0"] for number in "123"),
         ["", "Asked by the room", "Why <b>?", "1"],
     ]
     late = browser.open(web("talk", tmp_path / "slides.md", "--http", host.http).url, PROJECTOR)

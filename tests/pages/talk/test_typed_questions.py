@@ -2,7 +2,6 @@
 
 import pytest
 
-from tests.pages.hosting.test_rounds import kill
 from tests.pages.talk.pdfs import page, pdf
 from tests.pages.test_vote import table
 from tests.web.browser import PROJECTOR
@@ -41,7 +40,8 @@ def test_a_question_outlasts_a_crash_and_a_round_and_its_answers_outlast_its_rem
     host = web("talk", path)
     assert guest(host.url).post("ask", slide=1, **QUIZ).status_code == 409
     name = guest(host.host_url).call("ask", slide=1, **QUIZ)
-    kill(host)
+    host.process.kill()
+    host.process.wait()
 
     host = web("talk", path, "--fresh")
     mia, speaker = guest(host.url), guest(host.host_url)
@@ -50,7 +50,10 @@ def test_a_question_outlasts_a_crash_and_a_round_and_its_answers_outlast_its_rem
     assert [one.post("remove", question=name).status_code for one in (mia, speaker)] == [409, 200]
     assert mia.call("slides")[1]["typed"] == []
     host.stop()
-    assert table(host.record("saved")["path"])[1:] == [["2", "A planet?", "Moon", "1"], ["2", "A planet?", "Mars", "0"]]
+    assert [row[:6] for row in table(host.record("saved")["path"])[1:]] == [
+        ["2", "A planet?", "Moon", "1", "no", "removed"],
+        ["2", "A planet?", "Mars", "0", "yes", "removed"],
+    ]
 
 
 @pytest.mark.full
@@ -66,6 +69,7 @@ def test_the_speaker_asks_beside_a_page_of_a_pdf(web, browser, tmp_path):
     speaker.run("document.querySelector('#right input').click()")
     speaker.tap("Ask now")
     projector.says("Is <b>Mars</b> red?")
+    projector.tap("Answer on this device")
     projector.tap("Yes")
     speaker.says("1 vote")
     speaker.tap("Show the answer")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 from functools import partial
 from pathlib import Path
@@ -15,10 +16,10 @@ from zyre.support.folders.left_out import reason_of
 from zyre.web.digest import digest_of
 from zyre.web.files.media.encodings import decode_any
 from zyre.web.files.media.reading import Unreadable
-from zyre.web.pages.questions import answers_name, new_question
 from zyre.web.pages.talk.pdf_pages import PdfPages
 from zyre.web.pages.talk.slide_files import SlideFiles
 from zyre.web.pages.talk.slides import Slide, read_talk
+from zyre.web.pages.talk.written_questions import WrittenQuestions
 from zyre.web.site.page import Page
 
 __all__ = ["EXAMPLE", "Deck"]
@@ -40,6 +41,9 @@ class Deck:
         self._cache.mkdir(mode=0o700, exist_ok=True)
         page.on_end(clear)
         self._seen = self._loaded = file_state(path)
+        self.name = digest_of(os.fsencode(path.resolve())).hex()[:16]
+        """Begins the names of the files that the page keeps for this talk."""
+        self.written = WrittenQuestions(page, page.data / f"{self.name}-written.questions")
         self.slides: list[Slide] = []
         self.digest = b""
         """A digest of the slides and their notes."""
@@ -70,25 +74,18 @@ class Deck:
             except (Unreadable, OSError) as error:
                 self.problem = self._page.unreadable(self._path.name, reason_of(error))
         self._update_files(self.slides)
+        self.written.save()
 
     def _load(self) -> None:
         pdf = PdfPages(self._page, self._path, self._cache) if _is_pdf(self._path) else None
         slides = pdf.slides() if pdf else _read_markdown(self._path)
         digest = digest_of("talk", pdf.digest) if pdf else digest_of(ascii(slides))
-        self._adopt_stored_ids(slides)
+        self.written.adopt(slides)
         self._update_files(slides)
         former = self.pdf
         self.slides, self.pdf, self.digest, self.problem = slides, pdf, digest, ""
         if former:
             former.close()
-
-    def _adopt_stored_ids(self, slides: list[Slide]) -> None:
-        """Keep the stored answers of a round with their questions. Versions up to 1.1 have stored the answers to a few
-        repeated questions under a digest of the question's id."""
-        for question in (slide.question for slide in slides if slide.question):
-            stored = new_question(question["id"])
-            if len(self._page.state.map(answers_name(stored))):
-                question["id"] = stored["id"]
 
     def _update_files(self, slides: list[Slide]) -> None:
         self.files.update([name for slide in slides for name in slide.pictures])

@@ -83,7 +83,7 @@ function steer(event, { turn, jump, startFilm }) {
 export function followKeys(show, state) {
   // The speaker's phone also ends a blank screen, when it shows something else.
   state.subscribe(
-    (_, changes) => changes.some(({ key }) => /^(slide|question|staged|right .*)$/.test(key)) && unblank(),
+    (_, changes) => changes.some(({ key }) => /^(slide|question|staged|board|(right|open) .*)$/.test(key)) && unblank(),
   );
   addEventListener("pointerdown", () => {
     isRemote = false;

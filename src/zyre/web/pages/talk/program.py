@@ -1,26 +1,33 @@
-"""A talk. The speaker's page writes the number of the slide to the state, and phones write their answers."""
+"""A talk. The speaker's page writes the number of the slide to the state, and phones write their answers.
+
+The speaker's page also opens and closes the questions (``steps.js``), with the keys that ``ballots.py`` describes. It
+uses no call for that, because only the state accepts the speaker's link at a second computer.
+"""
 
 from __future__ import annotations
 
-import os
 import threading
-from collections import Counter
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
 from starlette.responses import Response
 
+from zyre.errors import StoreError
 from zyre.state.shared import blind
 from zyre.support.plain_text import counted
 from zyre.web.digest import digest_of
 from zyre.web.pages.audience import count_audience
-from zyre.web.pages.questions import answers_name, count_answers
+from zyre.web.pages.ballots import Ballots
+from zyre.web.pages.questions import DEFAULT_SECONDS
 from zyre.web.pages.related_sites import RelatedSites
 from zyre.web.pages.results import Rows, save_results
 from zyre.web.pages.rounds import Round
 from zyre.web.pages.talk.deck import EXAMPLE, Deck
 from zyre.web.pages.talk.pdf_pages import PdfPages
+from zyre.web.pages.talk.scores import Scores
 from zyre.web.pages.talk.slides import Slide
+from zyre.web.pages.talk.table import HEAD, rows_of_talk
 from zyre.web.pages.talk.typed_questions import Typed, TypedQuestions, checked_question
 from zyre.web.site.page import Caller, Page, Refusal
 
@@ -51,7 +58,7 @@ def start(page: Page, path: Path | None = None, out: Path | None = None, is_fres
     page.every(_FILE_POLL_INTERVAL, talk.update)
     page.every(_PREFETCH_INTERVAL, talk.prepare)
     count_audience(page)
-    result = save_results(page, out, ("slide", "question", "answer", "votes"), talk.rows)
+    result = save_results(page, out, HEAD, talk.rows)
     this_round.follow(talk.rows, talk.is_over, result)
 
 
@@ -68,19 +75,50 @@ class _Talk:
 
     def __init__(self, page: Page, path: Path, related: RelatedSites) -> None:
         self._state, self._deck, self._related = blind(page.state), Deck(page, path), related
-        self._typed = TypedQuestions(page.data / f"{digest_of(os.fsencode(path.resolve())).hex()[:16]}.questions")
-        self._written: dict[str, tuple[int, dict[str, Any]]] = {}
-        """All questions that the file has had in this run, by id, each with the index of its slide. A question that is
-        deleted from the file stays here, so that its answers remain in the result."""
-        self._guard, self._version = threading.Lock(), ""
+        self._typed = TypedQuestions(page.data / f"{self._deck.name}.questions")
+        self._guard, self._version, self._clock = threading.Lock(), "", page.node.clock
+        self._rows: Rows = []
+        self._rows_source: object = None
         self._name_slides()
         self._announce()
+        self._resume_countdown()
+        self._ballots = Ballots(page)
+        self._scores = Scores(page, self._ballots)
+        self._ballots.start()
+
+    def _resume_countdown(self) -> None:
+        """If the program has ended during a countdown, start that again. Phones could not answer in the meantime."""
+        if question := self._shown_question():
+            has_closed = any(f"{key} {question['id']}" in self._state for key in ("result", "right", "ended"))
+            if f"open {question['id']}" in self._state and not has_closed:
+                self._open(question)
 
     def update(self) -> None:
         """Follow the changes of the files."""
+        before, digest = self._shown_question(), self._deck.digest
         self._deck.update()
         self._name_slides()
+        if self._deck.digest != digest and "slide" in self._state:  # an edit does not begin the talk
+            self._switch_from(before)
         self._announce()
+
+    def _switch_from(self, before: dict[str, Any] | None) -> None:
+        """If a change of the questions has put another one on the screens, close the former one and open this one."""
+        after = self._shown_question()
+        if (before and before["id"]) == (after and after["id"]):
+            return
+        with suppress(StoreError), self._state.batch():  # if the disk is full, the state stores the writes later
+            if before and f"ended {before['id']}" not in self._state:
+                self._state[f"ended {before['id']}"] = True
+            if after and f"right {after['id']}" not in self._state:
+                self._open(after)
+
+    def _open(self, question: dict[str, Any]) -> None:
+        with suppress(StoreError), self._state.batch():
+            self._state.pop(f"ended {question['id']}", None)
+            if question.get("isQuiz"):
+                seconds = question.get("seconds", DEFAULT_SECONDS)
+                self._state[f"open {question['id']}"] = {"seconds": seconds, "at": self._clock.now()}
 
     def _name_slides(self) -> None:
         """Share the talk with the sites that have a copy. The pictures count, too, because slides that show nothing
@@ -99,7 +137,10 @@ class _Talk:
         for index, typed in self._placed(slides):
             shown = described[index].setdefault("typed", [])
             if not typed.is_removed:
-                shown.append({"question": typed.question, "right": typed.right if guest.is_host else []})
+                question = {"seconds": DEFAULT_SECONDS} | typed.question
+                shown.append({"question": question, "right": typed.right if guest.is_host else []})
+            elif guest.is_host:
+                described[index].setdefault("removed", []).append(typed.question)
         return described
 
     def picture(self, guest: Caller, name: str, is_poster: bool = False) -> Response:
@@ -116,46 +157,61 @@ class _Talk:
         found = self._pdf_for(guest, index).text(index)
         return {"text": found.text, "notes": found.notes if guest.is_host else ""}
 
-    def ask(self, guest: Caller, slide: int, text: str, kind: str, options: list[str], right: list[str]) -> str:
+    def ask(
+        self,
+        guest: Caller,
+        slide: int,
+        text: str,
+        kind: str,
+        options: list[str],
+        right: list[str],
+        seconds: int = DEFAULT_SECONDS,
+    ) -> str:
         """Add a question to a slide, show it, and return its id."""
         _require_speaker(guest)
-        slides, question = self._deck.slides, checked_question(text, kind, options, right)
+        slides, question = self._deck.slides, checked_question(text, kind, options, right, seconds)
         if not 0 <= slide < len(slides):
             raise Refusal("This slide is not there any more.", code="slide-gone")
+        before = self._shown_question()
         self._typed.add(Typed(slide, slides[slide].title, question, right))
-        self._announce()
-        self._state["question"] = question["id"]
-        self._state.pop("staged", None)  # a guest's question on the stage would cover the new one
+        with self._state.batch():
+            self._announce()
+            self._state["question"] = question["id"]
+            for key in ("staged", "board", "end"):  # these would cover the new question
+                self._state.pop(key, None)
+            self._switch_from(before)
         return str(question["id"])
 
     def remove(self, guest: Caller, question: str, is_removed: bool = True) -> None:
         """Take a typed question off its slide, or put it back."""
         _require_speaker(guest)
+        before = self._shown_question()
         self._typed.set_removed(question, is_removed)
+        self._switch_from(before)
         self._announce()
 
     def is_over(self) -> bool:
-        """Whether the speaker has turned to the last slide, and that slide asks nothing."""
-        return self._state.get("slide") == len(self._deck.slides) - 1 and not self._shown_question()
+        """Whether the speaker is at the last slide, and has ended the talk there or has nothing to ask."""
+        is_last = self._state.get("slide") == len(self._deck.slides) - 1
+        return is_last and (bool(self._state.get("end")) or not self._shown_question())
 
     def status(self) -> str:
         """Return the number of the slide, and of the answers to it."""
         if self._state.get("slide") is None:
             return ""
         question = self._shown_question()
-        answers = f", {counted(len(self._state.map(answers_name(question))), 'answer')}" if question else ""
+        with self._ballots.settled():
+            answers = f", {counted(len(self._ballots.answers(question['id'])), 'answer')}" if question else ""
         return f"slide {self._current() + 1} of {len(self._deck.slides)}{answers}"
 
     def rows(self) -> Rows:
-        """Return the answers to all questions, and then the questions of the room."""
-        rows: list[tuple[object, ...]] = []
-        typed = [(index, one.question) for index, one in self._placed(self._deck.slides)]
-        for index, question in sorted([*self._written.values(), *typed], key=lambda pair: pair[0]):
-            counts = count_answers(question, self._state.map(answers_name(question)).copy())
-            rows += [(index + 1, question["text"], *pair) for pair in counts.items() if any(counts.values())]
-        likes = Counter(key.partition(" ")[2] for key in self._state.map("likes").copy())
-        asked = [(key, text) for key, text in self._state.map("asked").items() if isinstance(text, str)]
-        return rows + [("", "Asked by the room", text, likes[key]) for key, text in asked]
+        """Return the result of the whole round."""
+        typed = [one._replace(slide=index) for index, one in self._placed(self._deck.slides)]
+        with self._ballots.settled():
+            questions = [*self._deck.written.by_id.values(), *typed]
+            if (source := (self._ballots.version, questions)) != self._rows_source:  # a hall has many thousand rows
+                self._rows, self._rows_source = rows_of_talk(questions, self._ballots, self._scores.players()), source
+            return self._rows
 
     def _announce(self) -> None:
         """Update the key ``version`` of the shared state if anything has changed. All pages then reload the slides."""
@@ -163,9 +219,9 @@ class _Talk:
             deck = self._deck
             files = [deck.files.describe(name) for name in deck.files.names]
             parts = (deck.pdf and deck.pdf.version, deck.problem, files, self._typed.by_id)
-            if (version := digest_of(deck.digest, ascii(parts)).hex()[:16]) != self._version:
-                asked = {one.question["id"]: (at, one.question) for at, one in enumerate(deck.slides) if one.question}
-                self._written = self._written | asked
+            if (
+                version := digest_of(deck.digest, ascii(parts), ascii([*deck.written.by_id])).hex()[:16]
+            ) != self._version:
                 self._state["version"] = self._version = version
 
     def _describe(self, slide: Slide, is_speaker: bool) -> dict[str, Any]:

@@ -26,7 +26,7 @@ export function arrangeProjector() {
   const figure = soleFigure();
   figure?.classList.add("figure");
   document.body.classList.toggle("is-stage", isStage());
-  const isAlone = find("#poll").hidden && find("#staged").hidden;
+  const isAlone = ["#poll", "#staged", "#board", "#waiting"].every((part) => find(part).hidden);
   document.body.classList.toggle("is-full", isStage() && Boolean(figure) && isAlone);
   fit();
 }
@@ -34,3 +34,4 @@ export function arrangeProjector() {
 addEventListener("resize", arrangeProjector);
 // A sentence replaces a picture that fails to load.
 new MutationObserver(arrangeProjector).observe(slide, { childList: true, subtree: true });
+new MutationObserver(arrangeProjector).observe(find("#board"), { childList: true });

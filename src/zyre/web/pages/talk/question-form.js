@@ -15,6 +15,7 @@ function options() {
 
 function drawChoices() {
   find("#choices").hidden = !hasChoices();
+  find("#timing").hidden = !find("#right :checked");
   each(find("#right"), hasChoices() ? options() : [], (option) =>
     make("label", {}, make("input", { type: "checkbox", name: "right", value: option }), make("bdi", {}, option)),
   );
@@ -36,7 +37,12 @@ export function offerQuestionForm(room, currentSlide) {
   form.oninput = form.onchange = drawChoices;
   form.onsubmit = async (event) => {
     event.preventDefault();
-    const question = { text: find("#text").value, kind: find("#kind").value, options: options() };
+    const question = {
+      text: find("#text").value,
+      kind: find("#kind").value,
+      options: options(),
+      seconds: Number(find("#seconds").value),
+    };
     find("#send").disabled = true;
     try {
       await room.call("ask", { ...question, slide: currentSlide(), right: new FormData(form).getAll("right") });

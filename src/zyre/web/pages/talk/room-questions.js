@@ -2,12 +2,15 @@
 // The speaker puts one on the stage with the key `staged` of the state, which guests cannot write. That key has a copy
 // of the text, because a guest could rewrite the own question while the room looks at it.
 import { each, find, format, make, t, translated } from "./page.js";
-import { isStage, steady, write } from "./zyre-kit.js";
+import { actsOn, isStage, steady, toast, write } from "./zyre-kit.js";
 
 /** @typedef {{ id: string, text: string, count: number, isGone?: boolean }} Asked */
 
 /** Characters of a question that are shown; the form accepts no more. */
 const LONGEST = 280;
+
+/** A removed question stays in the state, for the result and for undoing. @param {string} id */
+export const removalKey = (id) => `removed ${id.slice(0, 60)}`;
 
 /** Shows the question that the speaker has put on the stage, if any. @param {import("./slide.js").State} state */
 export function drawStagedQuestion(state) {
@@ -40,7 +43,8 @@ export function showRoomQuestions(room, state) {
     };
     const remove = () => {
       if (isStaged(id)) state.set({ staged: undefined });
-      asked.set({ [id]: undefined });
+      state.set({ [removalKey(id)]: true });
+      toast(t("removed"), t("question-undo"), () => state.set({ [removalKey(id)]: undefined }));
     };
     return [
       make("button", { className: "show", "data-icon": "presentation", onclick: toggleStaged }),
@@ -71,9 +75,11 @@ export function showRoomQuestions(room, state) {
   function draw() {
     const counts = likes.tally.data.names;
     const all = Object.entries(asked.data)
+      .filter(([id]) => !state.data[removalKey(id)])
       .map(([id, text]) => ({ id, text: `${text}`.slice(0, LONGEST), count: counts.get(id) ?? 0 }))
       .sort((one, other) => other.count - one.count);
     each(find("#asked"), arrange(all, !find("#asking").open), create, update);
+    for (const [row, bin] of find("#asked").querySelectorAll('[data-icon="trash-2"]').entries()) actsOn(bin, row);
     const label = isHost ? t("questions") : t("ask-speaker");
     write(find("#ask"), all.length ? `${label} (${format.number(all.length)})` : label);
   }

@@ -5,7 +5,7 @@ import { isStage, recognize, sleep } from "./zyre-kit.js";
 
 /** @typedef {import("./zyre.js").Room} Room */
 /** @typedef {import("./zyre.js").State<Record<string, any>>} State */
-/** @typedef {{ id: string, text: string, kind: string, options: string[], isQuiz: boolean }} Question */
+/** @typedef {{ id: string, text: string, kind: string, options: string[], isQuiz: boolean, seconds?: number }} Question */
 /** @typedef {{ question: Question, right: string[] }} Poll */
 /**
  * @typedef {object} Slide Only the speaker gets `right`, `notes` and `problem`.
@@ -16,9 +16,19 @@ import { isStage, recognize, sleep } from "./zyre-kit.js";
  * @property {string} [notes]
  * @property {string} [problem] why the last change of the file is not shown
  * @property {Poll[]} [typed]
+ * @property {Question[]} [removed] the typed questions that the speaker has removed
  * @property {Record<string, { version?: string, problem?: string }>} [files]
  * @property {string} [pdf] the version of the PDF
  * @property {boolean} [isExample]
+ */
+
+/**
+ * @typedef {object} Place Where the talk is: see talk.js.
+ * @property {() => Slide[]} slides
+ * @property {() => number} currentIndex
+ * @property {(index?: number) => Poll[]} polls
+ * @property {(step?: number) => Poll | undefined} poll
+ * @property {() => boolean} isLobby
  */
 
 /** Seconds until a page of a PDF is requested again. */

@@ -3,8 +3,8 @@ import { enter, explain, find, format, t } from "./page.js";
 import { arrangeProjector } from "./projector.js";
 import { drawStagedQuestion, showRoomQuestions } from "./room-questions.js";
 import { showSlide, wordsOf } from "./slide.js";
-import { keysAmong } from "./words.js";
-import { onSwipe, Stage, toast, trying, write } from "./zyre-kit.js";
+import { showTexts } from "./words.js";
+import { onSwipe, Stage, write } from "./zyre-kit.js";
 import { showQuestion } from "./zyre-question.js";
 import { reported } from "./zyre-safari.js";
 
@@ -18,7 +18,9 @@ const room = await enter({ asks: false, crowd: true });
 const state = await reported(room.state());
 const isHost = Boolean(room.page?.isHost);
 /** The phones of the room never load these modules. */
-const [keys, questionForm] = isHost ? await Promise.all([import("./keys.js"), import("./question-form.js")]) : [];
+const [keys, questionForm, stepping, removing] = isHost
+  ? await Promise.all([import("./keys.js"), import("./question-form.js"), import("./steps.js"), import("./removed.js")])
+  : [];
 const stage = new Stage();
 
 /** @type {Slide[]} */
@@ -28,33 +30,35 @@ let shownSlide;
 /** @type {({ id: string } & ReturnType<typeof showQuestion>) | undefined} */
 let shownQuestion;
 let lastLoad = 0;
+/** @type {(() => void) | undefined} */
+let drawQuiz;
+let hasLoadedQuiz = false;
 
 const currentIndex = () => Math.max(0, Math.min(state.data.slide ?? 0, slides.length - 1));
 
-/** Returns the questions of the current slide: that of the file, and then the typed ones. @returns {Poll[]} */
-function polls() {
-  const { question, right = [], typed = [] } = slides[currentIndex()];
+/** Returns the questions of a slide: that of the file, and then the typed ones. @returns {Poll[]} */
+function polls(index = currentIndex()) {
+  const { question, right = [], typed = [] } = slides[index] ?? {};
   return question ? [{ question, right }, ...typed] : typed;
 }
 
 /** Returns the question that is shown, or one that is `step` places from it. @returns {Poll | undefined} */
 function poll(step = 0) {
-  const place = polls().findIndex(({ question }) => question.id === state.data.question);
-  return polls()[Math.max(0, place) + step];
+  const index = polls().findIndex(({ question }) => question.id === state.data.question);
+  return polls()[Math.max(0, index) + step];
 }
 
-/** Returns the current quiz, if the room does not know its answer yet. */
-function openQuiz() {
-  const current = poll();
-  return current?.right.length && !state.data[`right ${current.question.id}`] ? current : undefined;
+/** Whether the talk begins with a quiz, which stays covered until the room has joined and the speaker starts it. */
+function isLobby() {
+  const { id, isQuiz } = poll()?.question ?? {};
+  return (
+    currentIndex() === 0 && Boolean(isQuiz) && !["open", "right", "result"].some((key) => state.data[`${key} ${id}`])
+  );
 }
 
-function nextLabel() {
-  if (state.data.staged) return t("show-slide");
-  if (openQuiz()) return t("show-answer");
-  if (poll(1)) return t("next-question");
-  return currentIndex() + 1 < slides.length ? t("next") : t("end");
-}
+const place = { slides: () => slides, currentIndex, polls, poll, isLobby };
+const steps = stepping?.makeSteps(room, state, place);
+const removed = removing?.offerRemoved(room, state, place);
 
 /** @param {Slide} slide */
 function drawSlide(slide) {
@@ -69,11 +73,12 @@ function drawSlide(slide) {
 
 /** @param {Slide} slide */
 function drawQuestion(slide) {
-  const question = poll()?.question;
+  const question = isLobby() ? undefined : poll()?.question;
   const isTyped = Boolean(question && question !== slide.question);
   find("#poll").hidden = !question;
+  find("#slide").hidden = isLobby() && poll()?.question === slide.question;
   find("#typed-title").hidden = !isTyped;
-  find("#remove").hidden = !(isTyped && isHost);
+  find("#remove").hidden = !(isTyped && isHost) || Boolean(state.data.board);
   find("#content").classList.toggle("has-typed", isTyped);
   write(find("#typed-title"), isTyped ? question?.text : "");
   if (question?.id !== shownQuestion?.id) {
@@ -86,29 +91,46 @@ function drawQuestion(slide) {
         state,
         question,
         isHost,
-        keysAmong,
+        onDraw: drawControls,
+        showTexts: (/** @type {Poll["question"]} */ asked, /** @type {Parameters<typeof showTexts>[1]} */ answer) =>
+          showTexts(asked, answer, removed && ((text) => removed.hide(asked.id, text))),
         labelOf: isTyped ? undefined : wordsOf(slide),
       }),
     };
     if (isTyped) find("#poll").scrollIntoView({ block: "nearest" });
   }
-  if (question) shownQuestion?.update({ ...question, right: state.data[`right ${question.id}`] });
+  if (question) shownQuestion?.update(question);
+}
+
+/** Draws the parts that depend on the answers, too. */
+function drawControls() {
+  steps?.draw();
+  drawQuiz?.();
+}
+
+async function loadQuiz() {
+  if (hasLoadedQuiz) return;
+  hasLoadedQuiz = true;
+  const { showQuiz } = await import("./quiz.js");
+  drawQuiz = showQuiz(room, state, place, removed?.hide);
+  draw();
 }
 
 function draw() {
   const slide = slides[currentIndex()];
   if (!slide) return;
-  stage.isUnderway = find("#room").classList.toggle("has-begun", currentIndex() > 0);
+  stage.isUnderway = find("#room").classList.toggle("has-begun", currentIndex() > 0 || Boolean(state.data.board));
   find("#back").hidden = find("#next").hidden = find("#new").hidden = !isHost;
   drawSlide(slide);
   drawQuestion(slide);
   drawStagedQuestion(state);
+  drawControls();
+  removed?.draw();
   arrangeProjector();
-  document.title = (!slide.isExample && slides[0].title) || t("title");
+  document.title = (!slide.isExample && !slides[0].question?.isQuiz && slides[0].title) || t("title");
   write(find("h1"), document.title);
   find("h1").classList.toggle("long", document.title.length > LONG_TITLE);
   write(find("#number"), `${format.number(currentIndex() + 1)} / ${format.number(slides.length)}`);
-  write(find("#next"), nextLabel());
 }
 
 async function load() {
@@ -123,26 +145,8 @@ async function load() {
     const { notes, right, typed } = slides[index];
     return { notes, right, typed: hasTyped ? [] : typed, ...slide };
   });
+  if (slides.some((_, index) => polls(index).some(({ question }) => question.isQuiz))) loadQuiz();
   draw();
-}
-
-/** @param {number} step */
-function turn(step) {
-  if (!isHost || !slides.length || find("dialog[open]")) return;
-  const quiz = openQuiz();
-  const other = poll(step);
-  const slide = currentIndex() + step;
-  if (state.data.staged) state.set({ staged: undefined });
-  else if (step > 0 && quiz) state.set({ [`right ${quiz.question.id}`]: quiz.right });
-  else if (other) state.set({ question: other.question.id });
-  else if (slides[slide]) jump(slide);
-  else state.set({ slide: currentIndex() });
-}
-
-/** @param {number} index */
-function jump(index) {
-  const slide = Math.max(0, Math.min(index, slides.length - 1));
-  if (slides.length) state.set({ slide, question: undefined, film: undefined, staged: undefined });
 }
 
 /** Starts the film of the slide, unless it has run already. Returns whether it did. */
@@ -150,13 +154,6 @@ function startFilm() {
   const play = !state.data.film && !state.data.staged && find(".film .play");
   if (play) play.click();
   return Boolean(play);
-}
-
-async function removeQuestion() {
-  const question = poll()?.question.id;
-  await room.call("remove", { question });
-  const undo = () => room.call("remove", { question, is_removed: false });
-  toast(t("removed"), t("question-undo"), trying(undo));
 }
 
 /** After a restart of the computer, the speaker's page continues where it was. */
@@ -172,12 +169,9 @@ document.body.classList.toggle("is-host", isHost);
 state.subscribe((_, changes) => (changes.some(({ key }) => key === "version") ? load() : draw()));
 room.on("welcome", load);
 if (isHost) repeatSlide();
-find("#back").onclick = () => turn(-1);
-find("#next").onclick = () => turn(1);
-find("#remove").onclick = trying(removeQuestion);
-onSwipe(find("#slide"), (/** @type {number} */ step) => turn(format.isRightToLeft ? -step : step));
+onSwipe(find("#slide"), (/** @type {number} */ step) => steps?.turn(format.isRightToLeft ? -step : step));
 addEventListener("zyre-language", draw);
-keys?.followKeys({ turn, jump, startFilm }, state);
+if (steps) keys?.followKeys({ ...steps, startFilm }, state);
 questionForm?.offerQuestionForm(room, currentIndex);
 showRoomQuestions(room, state);
 stage.followAudience(room, state);

@@ -8,15 +8,16 @@ from __future__ import annotations
 
 import secrets
 import threading
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from zyre.support.disk.checked_text import read_records, write_records
-from zyre.web.pages.questions import KINDS, new_question
+from zyre.web.pages.questions import DEFAULT_SECONDS, KINDS, new_question
+from zyre.web.pages.talk.question_lines import MAX_SECONDS
 from zyre.web.site.page import Refusal
 
-__all__ = ["Typed", "TypedQuestions", "checked_question"]
+__all__ = ["Typed", "TypedQuestions", "checked_question", "read_questions", "write_questions"]
 
 _TITLE: Final = "zyre questions 1"
 #: Maximum length of a question or an option, and maximum number of options. More would not fit on a projector.
@@ -45,7 +46,9 @@ class Typed(NamedTuple):
         return min(same, key=lambda index: abs(index - self.slide), default=min(self.slide, len(titles) - 1))
 
 
-def checked_question(text: str, kind: str, options: list[str], right: list[str]) -> dict[str, Any]:
+def checked_question(
+    text: str, kind: str, options: list[str], right: list[str], seconds: int = DEFAULT_SECONDS
+) -> dict[str, Any]:
     """Return a new question for the fields of the speaker's form. Raises Refusal."""
     if kind not in KINDS or not all(isinstance(one, str) and one.strip() for one in (text, *options)):
         raise Refusal("Write a question, and choose its kind.", code="no-question")
@@ -62,7 +65,19 @@ def checked_question(text: str, kind: str, options: list[str], right: list[str])
     if not all(one in options for one in right):
         raise Refusal("The right answer must be one of the options.", code="wrong-answer")
     kind = "several" if len(right) > 1 else kind
-    return new_question(text.strip(), options, kind, secrets.token_hex(8)) | {"isQuiz": bool(right)}
+    question = new_question(text.strip(), options, kind, secrets.token_hex(8)) | {"isQuiz": bool(right)}
+    return question | ({"seconds": max(0, min(seconds, MAX_SECONDS))} if right else {})
+
+
+def read_questions(path: Path, loss: str, remedy: str) -> dict[str, Typed]:
+    """Return the questions in a file by their ids. The texts are for the warning if it is damaged. Raises OSError."""
+    records = read_records(path, _TITLE, loss=loss, remedy=remedy)
+    return {name: Typed(**fields) for name, fields in (records or {}).items()}
+
+
+def write_questions(path: Path, by_id: Mapping[str, Typed]) -> None:
+    """Replace a file of questions. Raises OSError."""
+    write_records(path, _TITLE, {name: typed._asdict() for name, typed in by_id.items()})
 
 
 class TypedQuestions:
@@ -70,8 +85,7 @@ class TypedQuestions:
 
     def __init__(self, path: Path) -> None:
         self._path, self._guard = path, threading.Lock()
-        records = read_records(path, _TITLE, loss="questions of the speaker may be missing", remedy="Type them again")
-        self.by_id = {name: Typed(**fields) for name, fields in (records or {}).items()}
+        self.by_id = read_questions(path, loss="questions of the speaker may be missing", remedy="Type them again")
 
     def add(self, typed: Typed) -> None:
         """Store a question. Raises Refusal."""
@@ -95,5 +109,5 @@ class TypedQuestions:
             self._save(self.by_id | {name: self.by_id[name]._replace(is_removed=is_removed)})
 
     def _save(self, by_id: dict[str, Typed]) -> None:
-        write_records(self._path, _TITLE, {name: typed._asdict() for name, typed in by_id.items()})
+        write_questions(self._path, by_id)
         self.by_id = by_id

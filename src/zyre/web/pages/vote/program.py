@@ -1,5 +1,5 @@
 """A vote. In the shared state, the key ``first`` has the question from the command line. The key ``question`` takes
-precedence, and has a question that was asked or closed on a page."""
+precedence, and has a question that was asked on a page. A replaced question stays in a key ``earlier N``."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from zyre.events import Event, Shout
 from zyre.state.shared import blind
 from zyre.support.plain_text import counted
 from zyre.web.pages.audience import count_audience
+from zyre.web.pages.ballots import Ballots
 from zyre.web.pages.questions import answers_name, count_answers, new_question
 from zyre.web.pages.related_sites import RelatedSites
 from zyre.web.pages.results import Rows, save_results
@@ -48,6 +49,7 @@ def start(
         page.state["first"] = new_question(question, options)
     page.call(vote.ask)
     page.call(vote.close)
+    page.call(vote.reopen)
     page.on_event, page.status = vote.on_event, vote.status
     result = save_results(page, out, ("question", "answer", "votes"), vote.rows)
     this_round.follow(vote.rows, vote.is_over, result)
@@ -68,22 +70,31 @@ def _problem(text: str, options: Sequence[str]) -> Refusal | None:
 
 
 class _Vote:
-    """The questions of one run."""
+    """The questions of one round."""
 
     def __init__(self, page: Page) -> None:
-        self._page, self._state = page, blind(page.state)
-        self._asked: dict[str, dict[str, Any]] = {}
+        self._page, self._state, self._ballots = page, blind(page.state), Ballots(page)
         self._guard = threading.RLock()
+        self._ballots.start()
 
     def _current(self) -> dict[str, Any] | None:
-        with self._guard:
-            question: dict[str, Any] | None = self._state.get("question") or self._state.get("first")
-            if question is not None:
-                self._asked[question["id"]] = question
-            return question
+        question: dict[str, Any] | None = self._state.get("question") or self._state.get("first")
+        return question
+
+    def _earlier(self) -> list[dict[str, Any]]:
+        return [self._state[key] for key in sorted(self._state.keys()) if key.startswith("earlier ")]
+
+    def _has_ended(self, question: dict[str, Any]) -> bool:
+        # Versions up to 1.1 have stored the result within the question.
+        return "result" in question or f"ended {question['id']}" in self._state
+
+    def _end(self, question: dict[str, Any]) -> None:
+        if not self._has_ended(question):  # another write would move the deadline
+            self._state[f"ended {question['id']}"] = True
 
     def _count(self, question: dict[str, Any]) -> dict[str, int]:
-        return question.get("result") or count_answers(question, self._state.map(answers_name(question)).copy())
+        with self._ballots.settled():
+            return question.get("result") or count_answers(question, self._ballots.values(question["id"]))
 
     def _check_rights(self, guest: Caller) -> None:
         """Raise Refusal unless the guest may end or replace the present question.
@@ -92,7 +103,7 @@ class _Vote:
         any guest may, except while another guest's question is open.
         """
         now = self._current()
-        is_free = "first" not in self._state and (now is None or "result" in now or now.get("by") == guest.uuid)
+        is_free = "first" not in self._state and (now is None or self._has_ended(now) or now.get("by") == guest.uuid)
         if not (guest.is_host or is_free):
             raise Refusal("Only the host may end this question.", code="only-host")
 
@@ -102,15 +113,27 @@ class _Vote:
         if problem := _problem(text, texts):
             raise problem
         with self._guard:
-            self.close(guest)
-            self._state["question"] = new_question(text.strip(), texts, salt=os.urandom(8)) | {"by": guest.uuid}
-
-    def close(self, guest: Caller) -> None:
-        """End the present question, and freeze its result. Votes that arrive later are not counted."""
-        with self._guard:
             self._check_rights(guest)
-            if (now := self._current()) is not None:
-                self._state["question"] = self._asked[now["id"]] = now | {"result": self._count(now)}
+            with self._state.batch():
+                if (now := self._current()) is not None:
+                    self._end(now)
+                    self._state[f"earlier {len(self._earlier()):06}"] = now
+                self._state["question"] = new_question(text.strip(), texts, salt=os.urandom(8)) | {"by": guest.uuid}
+
+    def close(self, guest: Caller, question: str = "") -> None:
+        """End the present question, unless ``question`` is the id of another. Later votes are not counted."""
+        with self._guard:
+            if (now := self._current()) is not None and question in ("", now["id"]):
+                self._check_rights(guest)
+                self._end(now)
+
+    def reopen(self, guest: Caller, question: str) -> None:
+        """Undo ``close``, unless another question was asked since."""
+        with self._guard:
+            if (now := self._current()) is not None and question == now["id"]:
+                if not (guest.is_host or now.get("by") == guest.uuid):
+                    raise Refusal("Only the host may end this question.", code="only-host")
+                self._state.pop(f"ended {question}", None)
 
     def on_event(self, event: Event) -> None:
         """Count a vote that a program shouts as ``{"vote": option}``. Shouts with an ``id`` come from pages, and are
@@ -123,7 +146,7 @@ class _Vote:
 
     def is_over(self) -> bool:
         """Whether the last question was ended."""
-        return "result" in (self._current() or {})
+        return (now := self._current()) is not None and self._has_ended(now)
 
     def status(self) -> str:
         """Return the number of votes."""
@@ -132,12 +155,15 @@ class _Vote:
 
     def _results(self) -> list[tuple[str, dict[str, int]]]:
         with self._guard:
-            self._current()
-            return [(question["text"], self._count(question)) for question in self._asked.values()]
+            # Versions up to 1.1 have kept no earlier question but the first.
+            questions = [self._state.get("first"), *self._earlier(), self._current()]
+        by_id = {question["id"]: question for question in questions if question}
+        return [(question["text"], self._count(question)) for question in by_id.values()]
 
     def rows(self) -> Rows:
-        """Return the results of the questions that have votes."""
-        return [(text, *pair) for text, votes in self._results() if any(votes.values()) for pair in votes.items()]
+        """Return the results of all questions, or nothing until there is a vote."""
+        rows = [(text, option, count) for text, votes in self._results() for option, count in votes.items()]
+        return rows if any(count for *_, count in rows) else []
 
     def report(self) -> None:
         """Print the result of each question."""
