@@ -71,7 +71,7 @@ function averageOf(counts) {
 /** Shows a question in `parent`. Results appear after the own answer, on a stage, and at the end. `showTexts` is for a
  * question without options: see talk/words.js. With `mayHostVote`, a host's phone can choose to answer. Returns
  * `update`, which takes a newer version of the question, and `close`. */
-export function showQuestion(parent, { room, state, question, isHost, mayHostVote = false, onAnswer = (_) => {}, onDraw = () => {}, labelOf = (text) => text, showTexts = choices }) {
+export function showQuestion(parent, { room, state, question, isHost, mayHostVote = false, onAnswer = (_) => {}, onDraw = () => {}, labelOf = (text) => text, showTexts }) {
   const { id } = question, answers = state.map(`answers ${id}`), cards = state.map("counted");
   const total = make("p", { className: "total" }), status = make("p", { className: "soft status", role: "status" });
   const isClosed = () => Boolean(question.result || ["result", "right", "ended"].some((key) => state.data[`${key} ${id}`]));
@@ -90,7 +90,7 @@ export function showQuestion(parent, { room, state, question, isHost, mayHostVot
     // The talk may have moved on while this phone was offline.
     setTimeout(() => isLate() && !element.offsetParent && toast(t("question-late")), LATE_NOTICE_DELAY);
   };
-  const [element, drawAnswers, hint] = question.options.length ? choices(question, answer, labelOf) : showTexts(question, answer, labelOf);
+  const [element, drawAnswers, hint] = question.options.length ? choices(question, answer, labelOf) : showTexts(question, answer);
   const onclick = () => {
     votesHere = true;
     attempt(() => sessionStorage.setItem(VOTES_HERE, "yes"));

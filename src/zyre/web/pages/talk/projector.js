@@ -1,11 +1,16 @@
 // Fits a slide to a screen at which the whole room looks, because a room cannot scroll.
-import { find } from "./page.js";
+import { find, make } from "./page.js";
 import { fillStage, isStage } from "./zyre-kit.js";
 
 /** Characters of text that still count as the caption of a picture. */
 const LONGEST_CAPTION = 120;
 /** The scale of a slide with a few words. */
 const LARGEST = 1.45;
+
+/** Resolves when the styles for a stage have arrived. */
+export const styled = new Promise((onload) => {
+  document.head.append(make("link", { rel: "stylesheet", href: "projector.css", onload, onerror: onload }));
+});
 
 /** @type {HTMLElement} */
 const slide = find("#slide");

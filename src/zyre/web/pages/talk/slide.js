@@ -1,5 +1,4 @@
 // Shows one slide: its text, its pictures and films, or a page of a PDF.
-import { showFilm } from "./film.js";
 import { explain, find, make, t } from "./page.js";
 import { isStage, recognize, sleep } from "./zyre-kit.js";
 
@@ -137,8 +136,9 @@ async function loadPage(room, picture, version, hasNext) {
  * @param {State} state
  * @param {Slide} slide
  * @param {boolean} hasNext
+ * @param {typeof import("./film.js")} [films] is needed if the slide has a film
  */
-export function showSlide(room, state, slide, hasNext) {
+export function showSlide(room, state, slide, hasNext, films) {
   const { html, notes = "", files, pdf } = slide;
   /** @type {HTMLElement} */
   const parent = find("#slide");
@@ -151,9 +151,9 @@ export function showSlide(room, state, slide, hasNext) {
     else loadFile(room, picture, files);
   }
   for (const video of parent.querySelectorAll("video")) loadFile(room, video, files);
-  const stops = [...parent.querySelectorAll("video")].map((video) => showFilm(room, state, video));
+  const stops = [...parent.querySelectorAll("video")].map((video) => films?.showFilm(room, state, video));
   scrollTo(0, 0);
   return () => {
-    for (const stop of stops) stop();
+    for (const stop of stops) stop?.();
   };
 }

@@ -1,10 +1,8 @@
 // A talk: follows the speaker's slide and question in the shared state. See program.py for the calls.
 import { enter, explain, find, format, t } from "./page.js";
-import { arrangeProjector } from "./projector.js";
 import { drawStagedQuestion, showRoomQuestions } from "./room-questions.js";
 import { showSlide, wordsOf } from "./slide.js";
-import { showTexts } from "./words.js";
-import { onSwipe, Stage, write } from "./zyre-kit.js";
+import { isStage, onSwipe, Stage, write } from "./zyre-kit.js";
 import { showQuestion } from "./zyre-question.js";
 import { reported } from "./zyre-safari.js";
 
@@ -30,9 +28,36 @@ let shownSlide;
 /** @type {({ id: string } & ReturnType<typeof showQuestion>) | undefined} */
 let shownQuestion;
 let lastLoad = 0;
-/** @type {(() => void) | undefined} */
-let drawQuiz;
-let hasLoadedQuiz = false;
+
+/**
+ * Returns a function that gives a part of the page. Its first call starts to load the part, which is then drawn.
+ * @template Part
+ * @param {() => Promise<Part>} load
+ */
+function onDemand(load) {
+  /** @type {Part | undefined} */
+  let part;
+  let isLoading = false;
+  const use = (/** @type {Part} */ loaded) => {
+    part = loaded;
+    draw();
+  };
+  return () => {
+    if (!isLoading) load().then(use, () => (isLoading = false)); // the computer may be away
+    isLoading = true;
+    return part;
+  };
+}
+
+const films = onDemand(() => import("./film.js"));
+const words = onDemand(() => import("./words.js"));
+const quiz = onDemand(async () => (await import("./quiz.js")).showQuiz(room, state, place, removed?.hide));
+const projector = onDemand(async () => {
+  const { arrangeProjector, styled } = await import("./projector.js");
+  await styled;
+  return arrangeProjector;
+});
+let hasQuiz = false;
 
 const currentIndex = () => Math.max(0, Math.min(state.data.slide ?? 0, slides.length - 1));
 
@@ -62,10 +87,19 @@ const removed = removing?.offerRemoved(room, state, place);
 
 /** @param {Slide} slide */
 function drawSlide(slide) {
-  const key = JSON.stringify([currentIndex(), slide.html, slide.notes, slide.files, slide.pdf, format.language]);
+  const player = slide.html.includes("<video") ? films() : undefined;
+  const key = JSON.stringify([
+    currentIndex(),
+    slide.html,
+    slide.notes,
+    slide.files,
+    slide.pdf,
+    format.language,
+    !player,
+  ]);
   if (key !== shownSlide?.key) {
     shownSlide?.close();
-    shownSlide = { key, close: showSlide(room, state, slide, currentIndex() + 1 < slides.length) };
+    shownSlide = { key, close: showSlide(room, state, slide, currentIndex() + 1 < slides.length, player) };
   }
   write(find("#problem"), slide.problem ? t("former-slides", { problem: explain(slide.problem) }) : "");
   find("#problem").hidden = !slide.problem;
@@ -73,7 +107,8 @@ function drawSlide(slide) {
 
 /** @param {Slide} slide */
 function drawQuestion(slide) {
-  const question = isLobby() ? undefined : poll()?.question;
+  const isReady = !isLobby() && poll() && (poll()?.question.options.length || words());
+  const question = isReady ? poll()?.question : undefined;
   const isTyped = Boolean(question && question !== slide.question);
   find("#poll").hidden = !question;
   find("#slide").hidden = isLobby() && poll()?.question === slide.question;
@@ -92,8 +127,10 @@ function drawQuestion(slide) {
         question,
         isHost,
         onDraw: drawControls,
-        showTexts: (/** @type {Poll["question"]} */ asked, /** @type {Parameters<typeof showTexts>[1]} */ answer) =>
-          showTexts(asked, answer, removed && ((text) => removed.hide(asked.id, text))),
+        showTexts: (
+          /** @type {Poll["question"]} */ asked,
+          /** @type {Parameters<typeof import("./words.js").showTexts>[1]} */ answer,
+        ) => words()?.showTexts(asked, answer, removed && ((text) => removed.hide(asked.id, text))),
         labelOf: isTyped ? undefined : wordsOf(slide),
       }),
     };
@@ -105,20 +142,15 @@ function drawQuestion(slide) {
 /** Draws the parts that depend on the answers, too. */
 function drawControls() {
   steps?.draw();
-  drawQuiz?.();
-}
-
-async function loadQuiz() {
-  if (hasLoadedQuiz) return;
-  hasLoadedQuiz = true;
-  const { showQuiz } = await import("./quiz.js");
-  drawQuiz = showQuiz(room, state, place, removed?.hide);
-  draw();
+  if (hasQuiz) quiz()?.();
 }
 
 function draw() {
   const slide = slides[currentIndex()];
-  if (!slide) return;
+  const waitsForStage = isStage() && !projector() && !shownSlide;
+  if (!slide || waitsForStage) return;
+  // Once the talk is underway, load what later slides need. The computer may fail, and another one take over.
+  if (isHost || state.data.slide !== undefined) for (const part of [films, words]) part();
   stage.isUnderway = find("#room").classList.toggle("has-begun", currentIndex() > 0 || Boolean(state.data.board));
   find("#back").hidden = find("#next").hidden = find("#new").hidden = !isHost;
   drawSlide(slide);
@@ -126,7 +158,7 @@ function draw() {
   drawStagedQuestion(state);
   drawControls();
   removed?.draw();
-  arrangeProjector();
+  if (isHost || isStage()) projector()?.();
   document.title = (!slide.isExample && !slides[0].question?.isQuiz && slides[0].title) || t("title");
   write(find("h1"), document.title);
   find("h1").classList.toggle("long", document.title.length > LONG_TITLE);
@@ -145,7 +177,7 @@ async function load() {
     const { notes, right, typed } = slides[index];
     return { notes, right, typed: hasTyped ? [] : typed, ...slide };
   });
-  if (slides.some((_, index) => polls(index).some(({ question }) => question.isQuiz))) loadQuiz();
+  hasQuiz ||= slides.some((_, index) => polls(index).some(({ question }) => question.isQuiz));
   draw();
 }
 
@@ -170,7 +202,7 @@ state.subscribe((_, changes) => (changes.some(({ key }) => key === "version") ? 
 room.on("welcome", load);
 if (isHost) repeatSlide();
 onSwipe(find("#slide"), (/** @type {number} */ step) => steps?.turn(format.isRightToLeft ? -step : step));
-addEventListener("zyre-language", draw);
+for (const type of ["zyre-language", "resize"]) addEventListener(type, draw);
 if (steps) keys?.followKeys({ ...steps, startFilm }, state);
 questionForm?.offerQuestionForm(room, currentIndex);
 showRoomQuestions(room, state);
