@@ -32,7 +32,7 @@ def test_nothing_that_one_side_has_typed_is_lost(base, data):
 
     result = merged(base, changed("MINE"), changed("xyz"))
     assert (result.count("MINE"), result.count("xyz")) == (1, 1)
-    assert len(result) <= len(base) + 7
+    assert len(result) <= 2 * len(base) + 9  # a word that both have changed is there twice
 
 
 def test_edits_at_several_places_are_merged():
@@ -77,7 +77,7 @@ def test_two_phones_type_at_the_same_place_and_one_goes_on_offline(web, browser,
             phone.call("Input.insertText", text=letter)
             phone.run("new Promise((done) => setTimeout(done, 30))")
     for phone in (mia, ben):
-        phone.until(f"{[words[0] + words[1], words[1] + words[0]]}.includes({AREA}.value)")
+        phone.until(f"{[' '.join(words), ' '.join(words[::-1])]}.includes({AREA}.value)")
     text = mia.run(f"{AREA}.value")
     until(lambda: path.exists() and path.read_text("utf-8") == text)
     host.process.kill()

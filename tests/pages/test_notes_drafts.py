@@ -49,7 +49,7 @@ def test_edits_count_once_after_the_computer_has_crashed(web, guest, tmp_path):
     assert mia.call("sync", base="", text="milk, tea", ticket=f"{1:012} 0 9 counted")["count"] == 4
     assert mia.call("sync", base="milk", text="milk, tea", ticket=f"{1:012} 4 9 counted")["edits"] == []
     mia.call("sync", base="", text="tea", ticket=f"{2:012} 0 3 counted", repeated=True)  # of another person
-    assert mia.call("sync", base="", text="")["edits"] == [[0, 0, "teamilk, tea"]]
+    assert mia.call("sync", base="", text="")["edits"] == [[0, 0, "tea milk, tea"]]
 
 
 @pytest.mark.full

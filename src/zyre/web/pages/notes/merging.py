@@ -1,25 +1,27 @@
-"""A three-way merge for the changes that two writers have made to one text. It reports no conflicts: whatever either
-writer has inserted is kept. The differences come from ``difflib.SequenceMatcher``."""
+"""A three-way merge for the changes that two writers have made to one text.
+
+It reports no conflicts: whatever either writer has inserted is kept. It works on whole words, so if both writers change
+one word, the result has both versions, and never a mixture. The differences come from ``difflib.SequenceMatcher``.
+"""
 
 from __future__ import annotations
 
 import re
-from bisect import bisect_left
-from collections.abc import Iterator
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterator, Sequence
 from difflib import SequenceMatcher
 from itertools import accumulate
 from typing import Final, NamedTuple
 
+from zyre.web.pages.notes.words import SEAM, WORD, without_seams
+
 __all__ = ["Edit", "applied", "edits_between", "merged_edits"]
 
-#: The Unicode blocks of scripts without spaces between words: Thai and Lao, Myanmar, Khmer, kana, and Han.
-_UNSPACED: Final = "\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff\U00020000-\U0003ffff"
-#: The units in which texts are compared, from coarse to fine: lines, then words within changed lines. Within a changed
-#: word, only a common prefix and suffix are kept, because other equal letters are mostly coincidence. The exception is
-#: scripts without spaces: there, a "word" is a whole clause, so it is compared character by character.
-_UNITS: Final = (re.compile(r"[^\n]*\n|[^\n]+"), re.compile(r"\w+|\W"), re.compile(f"[^{_UNSPACED}]+|."))
-#: The time for comparing two texts grows with the product of their numbers of units (lines or words). Above this
-#: product, lines are compared with a faster heuristic, and smaller units are not compared at all.
+#: The units in which texts are compared, from coarse to fine: lines, sentences within changed lines, and words within
+#: changed sentences. Lines and sentences end between two words.
+_UNITS: Final = (re.compile(r"[^\n]*\n|[^\n]+"), re.compile(r"(?s).*?(?:[.!?] |[\n\u3002])|.+"), WORD)
+#: The time for comparing two texts grows with the product of their numbers of units. Above this product, lines and
+#: sentences are compared with a faster heuristic, and words are not compared at all.
 _MAX_COMPARED_PAIRS: Final = 4_000_000
 
 
@@ -32,63 +34,100 @@ class Edit(NamedTuple):
 
 
 def edits_between(old: str, new: str) -> list[Edit]:
-    """Return the edits that turn ``old`` into ``new``, ordered by position."""
-    return list(_edits(old, new, 0, 0))
+    """Return the edits that turn ``old`` into ``new``, ordered by position. They leave out the unchanged beginning and
+    end of a word, so that a cursor in the word stays in its place."""
+    return [_narrowed(old, edit) for edit in _word_edits(old, new)]
 
 
-def _common(one: str, other: str) -> int:
-    """Return the length of the common prefix of two texts."""
+def _narrowed(old: str, edit: Edit) -> Edit:
+    first, last = _common_ends(old[edit.start : edit.end], edit.text)
+    return Edit(edit.start + first, edit.end - last, edit.text[first : len(edit.text) - last])
+
+
+def _common_ends(one: Sequence[str], other: Sequence[str]) -> tuple[int, int]:
+    """Return the lengths of the common prefix, and of the common suffix of the rest."""
+    first = _common(one, other)
+    return first, _common(one[first:][::-1], other[first:][::-1])
+
+
+def _common(one: Sequence[str], other: Sequence[str]) -> int:
     return bisect_left(range(min(len(one), len(other))), True, key=lambda at: one[: at + 1] != other[: at + 1])
 
 
-def _edits(old: str, new: str, offset: int, depth: int) -> Iterator[Edit]:
-    first = _common(old, new)
-    last = _common(old[first:][::-1], new[first:][::-1])
-    old, new, offset = old[first : len(old) - last], new[first : len(new) - last], offset + first
-    if old and new and depth < len(_UNITS):
-        before, after = _UNITS[depth].findall(old), _UNITS[depth].findall(new)
-        is_large = len(before) * len(after) > _MAX_COMPARED_PAIRS
-        if not (is_large and depth):
-            places = [offset, *(offset + length for length in accumulate(map(len, before)))]
-            is_space = str.isspace if depth else None
-            for kind, start, end, begin, stop in SequenceMatcher(is_space, before, after, is_large).get_opcodes():
-                if kind != "equal":
-                    yield from _edits("".join(before[start:end]), "".join(after[begin:stop]), places[start], depth + 1)
-            return
-    if old or new:
+def _word_edits(old: str, new: str, offset: int = 0, depth: int = 0) -> Iterator[Edit]:
+    """Yield the edits that turn ``old`` into ``new``. Each removes and inserts whole words."""
+    if old == new:
+        return
+    if not old or not new or depth == len(_UNITS):
         yield Edit(offset, offset + len(old), new)
+        return
+    before, after = _UNITS[depth].findall(old), _UNITS[depth].findall(new)
+    first, last = _common_ends(before, after)
+    offset += sum(map(len, before[:first]))
+    before, after = before[first : len(before) - last], after[first : len(after) - last]
+    is_large, are_words = len(before) * len(after) > _MAX_COMPARED_PAIRS, _UNITS[depth] is WORD
+    places = list(accumulate(map(len, before), initial=offset))
+    if is_large and are_words:
+        yield Edit(offset, places[-1], "".join(after))
+        return
+    matcher = SequenceMatcher(str.isspace if depth else None, before, after, is_large)
+    for kind, start, end, begin, stop in matcher.get_opcodes():
+        if kind != "equal":
+            yield from _word_edits("".join(before[start:end]), "".join(after[begin:stop]), places[start], depth + 1)
 
 
 def applied(text: str, edits: list[Edit]) -> str:
-    """Return a text after edits."""
+    """Return a text after edits, which are ordered by position and may overlap."""
     parts, at = [], 0
     for start, end, new in edits:
         parts += [text[at:start], new]
-        at = end
+        at = max(at, end)
     return "".join([*parts, text[at:]])
 
 
 def merged_edits(base: str, mine: str, theirs: str, is_repeated: bool = False) -> list[Edit]:
-    """Return the edits that apply my changes (from ``base`` to ``mine``) to the text ``theirs``.
+    """Return the edits that apply my changes (from ``base`` to ``mine``) to the text ``theirs``. Each removes and
+    inserts whole words.
 
-    ``is_repeated`` says that this may be a retry. Changes that ``theirs`` already contains are then skipped.
+    ``is_repeated`` says that ``theirs`` may contain my changes already, and may have continued them. They are then
+    skipped.
     """
-    others = edits_between(base, theirs)
-    # The ranges of ``base`` that are unchanged in ``theirs``, each as start, end, and the offset by which it has moved.
-    kept, at, shift = [], 0, 0
-    for start, end, text in others:
-        kept.append((at, start, shift))
-        at, shift = end, shift + len(text) - (end - start)
-    kept.append((at, len(base), shift))
-    ends, result = [end for _, end, _ in kept], []
-    for start, end, text in edits_between(base, mine):
-        if is_repeated and any(one.start <= start and end <= one.end and text in one.text for one in others):
-            continue
-        # Insert the new text directly after the character that precedes it in ``base``. If both writers insert at the
-        # same place, their words then stay whole.
-        index = bisect_left(ends, start)
-        place = max(start, kept[index][0]) + kept[index][2]
-        result.append(Edit(place, place, text))
-        for first, last, moved in kept[index : bisect_left(ends, end) + 1]:
-            result.append(Edit(max(first, start) + moved, max(max(first, start), min(last, end)) + moved, ""))
-    return [edit for edit in result if edit.text or edit.start < edit.end]
+    if theirs == base:
+        return list(_word_edits(base, mine))
+    own, others = list(_word_edits(base, mine)), list(_word_edits(base, theirs))
+    if is_repeated:
+        own = [edit for edit in own if not any(_continues(base, other, edit) for other in _near(others, edit))]
+    own = [edit for edit in own if not any(_includes(other, edit) for other in _near(others, edit))]
+    others = [edit for edit in others if not any(_includes(other, edit) for other in _near(own, edit))]
+    # If both writers insert at the same place, my text comes first. It then follows the character that I saw before it.
+    edits = sorted([*own, *others], key=lambda edit: (edit.start, edit.end))
+    merged = without_seams(applied(base, [edit._replace(text=f"{SEAM}{edit.text}{SEAM}") for edit in edits]))
+    return list(_word_edits(theirs, merged))
+
+
+def _near(edits: list[Edit], edit: Edit) -> list[Edit]:
+    """Return the one of ``edits`` whose range contains that of ``edit``, if there is one."""
+    index = bisect_right(edits, edit.start, key=lambda one: one.start)
+    return [one for one in edits[max(0, index - 1) : index] if edit.end <= one.end]
+
+
+def _has_words(text: str, part: str) -> bool:
+    def listed(words: str) -> str:
+        return "".join(f"{SEAM}{word}{SEAM}" for word in WORD.findall(words))
+
+    return listed(part) in listed(text)
+
+
+def _includes(other: Edit, edit: Edit) -> bool:
+    """Whether ``other`` makes the change ``edit``, too, as when both writers correct the same mistake."""
+    if edit.start < edit.end:
+        return _has_words(other.text, edit.text)
+    # If both add the same line, it may be meant twice, so only a single word is merged.
+    return edit == other and not edit.text.isspace() and WORD.fullmatch(edit.text) is not None
+
+
+def _continues(base: str, other: Edit, edit: Edit) -> bool:
+    """Whether ``other`` can have come from ``edit`` by more typing or deleting."""
+    wide, narrow = _narrowed(base, other), _narrowed(base, edit)
+    is_within = wide.start <= narrow.start and narrow.end <= wide.end
+    return _has_words(other.text, edit.text) or (is_within and wide.text.startswith(narrow.text))

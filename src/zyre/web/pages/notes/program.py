@@ -10,7 +10,7 @@ other. They then stay one, also after a network cut or a restart, until a file i
 
 from __future__ import annotations
 
-import codecs
+import logging
 import os
 import re
 import threading
@@ -19,26 +19,25 @@ from hashlib import blake2b
 from pathlib import Path
 from typing import Any, Final
 
-from zyre.documents.replica import first_update, new_document
 from zyre.errors import InvalidConfig
 from zyre.state.shared import blind
-from zyre.support.disk.textfiles import decode_text, not_utf8, read_bytes
+from zyre.support.disk.busy_files import FileBusy
 from zyre.support.folders.changes import file_state
 from zyre.support.plain_text import counted, safe
 from zyre.web.digest import digest_of
 from zyre.web.half_characters import replace_stand_ins
 from zyre.web.pages.notes.base_copy import Base, read_base, write_base
-from zyre.web.pages.notes.merging import edits_between, merged_edits
+from zyre.web.pages.notes.earlier_versions import EarlierVersions
+from zyre.web.pages.notes.merging import edits_between
+from zyre.web.pages.notes.notes_file import MAX_TEXT_CHARS, NotesFile
 from zyre.web.pages.notes.receipts import Span, count_of, note_count, read_span
+from zyre.web.pages.notes.shared_text import SharedText
 from zyre.web.pages.related_sites import RelatedSites
-from zyre.web.pages.results import home_folder, replace_file
+from zyre.web.pages.results import home_folder
 from zyre.web.site.page import Caller, Obstacle, Page, Refusal
 
 __all__ = ["start"]
 
-#: Maximum length of the notes: about 200 printed pages. The limit is needed because a page sends its whole text with
-#: each change.
-_MAX_TEXT_CHARS: Final = 500_000
 #: Seconds between two comparisons of the document with the file.
 _FILE_POLL_INTERVAL: Final = 0.25
 #: Number of merged changes without counted edits that we remember, to detect duplicates; see ``_accept_once``.
@@ -53,7 +52,8 @@ _MIN_TYPED_CHARS: Final = 64
 #: Maximum number of remembered matches; see ``Base.matches``. Each new copy adds one, which takes 33 bytes in a header.
 _MAX_MATCHES: Final = 32
 _DEFAULT_FILE: Final = "Notes.md"
-_BYTE_ORDER_MARKS: Final = {codecs.BOM_UTF8: "utf-8-sig", codecs.BOM_UTF16_LE: "utf-16", codecs.BOM_UTF16_BE: "utf-16"}
+
+_log = logging.getLogger("zyre")
 
 
 def start(page: Page, path: Path | None = None) -> None:
@@ -80,11 +80,12 @@ class _Notes:
         self._page, self._path = page, path
         self._guard = threading.RLock()
         self._done: OrderedDict[str, None] = OrderedDict()
-        self._encoding, self._line_end = "utf-8", "\n"
-        self._seen = self._read_at = file_state(path)
-        text = self._read()
         stem = blake2b(ascii(path.resolve()).encode(), digest_size=6).hexdigest()
         self._copy = page.data / f"{stem}.base"
+        # Two sites may serve one file, so each needs its own names for temporary files.
+        self._file = NotesFile(path, blake2b(ascii(self._copy).encode(), digest_size=6).hexdigest())
+        self._seen = self._read_at = file_state(path)
+        text = self._file.read()
         base = read_base(self._copy)
         store = page.data / f"{stem}.document"
         is_new, is_base_lost = not store.exists(), base is None and store.exists() and bool(self._read_at)
@@ -93,51 +94,26 @@ class _Notes:
         self._default_name = ("default",) if path.resolve() == home_folder(_DEFAULT_FILE).resolve() else ()
         self._related = RelatedSites(page, *self._default_name, *self._matches)
         self._document = page.keep(page.node.document(page.group, store=store))
+        self._shared = SharedText(self._document)
         if base and base.document:
             self._document.apply_update(base.document)
-        elif text and self._text() != text and (is_new or self._document.is_empty):
+        elif text and str(self._shared) != text and (is_new or self._document.is_empty):
             # If the file is a copy of a paired computer's notes, we have its text already. Adding it would double it.
-            self._document.apply_update(first_update(text))
-        self._saved = base.text if base else self._text() if is_base_lost else text
+            self._shared.begin_with(text)
+        self._saved = base.text if base else str(self._shared) if is_base_lost else text
         """The text of the file when it was last equal to the document."""
         self._has_written = False
-        self._is_unsaved = bool(blind(page.state).get("unsaved"))
+        self._versions = EarlierVersions(self._file, page.trash(self._file.target.parent), self._saved)
+        self._is_unsaved, self._is_waiting = (bool(blind(page.state).get(key)) for key in ("unsaved", "waiting"))
         self._version = ""
         if self._read_at:
             self._take(text)
         page.state["name"] = safe(path.name)
 
-    def _read(self) -> str:
-        try:
-            data = read_bytes(self._path)
-            text = decode_text(data)
-        except FileNotFoundError:
-            return ""
-        except OSError as error:
-            raise InvalidConfig(f"{self._path} cannot be read: {error.strerror}") from None
-        except UnicodeDecodeError as error:
-            raise InvalidConfig("{}, line {} {}".format(self._path, *not_utf8(error))) from None
-        if len(text) > _MAX_TEXT_CHARS or "\0" in text:
-            raise InvalidConfig(f"{self._path} is no plain text of at most {_MAX_TEXT_CHARS:,} characters")
-        self._encoding = next((name for mark, name in _BYTE_ORDER_MARKS.items() if data.startswith(mark)), "utf-8")
-        self._line_end = "\r\n" if "\r\n" in text else "\n"
-        return text.replace("\r\n", "\n").replace("\r", "\n")
-
-    def _text(self) -> str:
-        return str(self._document["text"])
-
-    def _merge(self, base: str, mine: str, is_repeated: bool = False) -> None:
-        with self._document.transaction():
-            shared, now = self._document["text"], self._text()
-            for start, end, text in reversed(merged_edits(base, mine, now, is_repeated)):
-                first, last = len(now[:start].encode()), len(now[:end].encode())  # pycrdt counts bytes
-                del shared[first:last]
-                shared.insert(first, text)
-
     def _take(self, text: str) -> None:
         """Merge the text of the file into the document."""
         if text != self._saved or not self._copy.exists():
-            self._merge(self._saved, text, is_repeated=True)
+            self._shared.merge(self._saved, text, is_repeated=True)
             self._keep_base(text)
 
     def _keep_base(self, text: str) -> None:
@@ -152,23 +128,13 @@ class _Notes:
             digest = digest_of(self._page.group, text).hex()
             if not self._related.propose(digest if is_distinct else None) or digest in self._matches:
                 return
-            self._rebuild_on(text)
+            self._shared.rebuild_on(text)
             self._matches = (*self._matches, digest)[-_MAX_MATCHES:]
             self._related.set_names(*self._default_name, *self._matches)
             self._keep_base(text)
 
-    def _rebuild_on(self, text: str) -> None:
-        """Make the document begin with the edit that inserts ``text``, which is the same at all sites. Two documents
-        that have reached one text by different edits would otherwise have it twice after their merge."""
-        update, trial, now = first_update(text), new_document(), self._text()
-        trial.apply_update(self._document.get_update())
-        trial.apply_update(update)
-        if str(trial["text"]) != now:
-            self._merge(now, "")
-            self._document.apply_update(update)
-            self._merge(text, now)
-
-    def _announce(self, text: str) -> str:
+    def _announce(self, text: str, by: str = "") -> str:
+        self._versions.notice(text, by)
         version = blake2b(text.encode(), digest_size=8).hexdigest()
         if version != self._version:
             self._page.state["version"] = self._version = version
@@ -181,22 +147,23 @@ class _Notes:
         base, text = (replace_stand_ins(one, "\ufffd") for one in (base, text))
         with self._guard:
             count = None
+            self._versions.notice(str(self._shared))  # the edits of other computers are not this guest's
             if span := read_span(ticket):
                 count = self._accept_counted(base, text, span, repeated)
             elif base != text:
                 self._accept_once(guest, base, text, ticket[:64], repeated)
-            version = self._announce(now := self._text())
+            version = self._announce(now := str(self._shared), safe(guest.name))
         edits = [(_units(text[:start]), _units(text[:end]), new) for start, end, new in edits_between(text, now)]
         return {"edits": edits, "version": version, "count": count}
 
     def _accept(self, base: str, text: str, is_repeated: bool) -> None:
-        if len(text) > len(base) and len(self._text()) + len(text) - len(base) > _MAX_TEXT_CHARS:
+        if len(text) > len(base) and len(str(self._shared)) + len(text) - len(base) > MAX_TEXT_CHARS:
             raise Refusal(
-                f"The notes are full: they have at most {_MAX_TEXT_CHARS:,} characters.",
+                f"The notes are full: they have at most {MAX_TEXT_CHARS:,} characters.",
                 code="notes-full",
-                count=_MAX_TEXT_CHARS,
+                count=MAX_TEXT_CHARS,
             )
-        self._merge(base, text.replace("\0", ""), is_repeated)
+        self._shared.merge(base, text.replace("\0", ""), is_repeated)
 
     def _accept_counted(self, base: str, text: str, span: Span, is_repeated: bool) -> int:
         """Merge a change with numbered edits, and return how many of the page's edits the notes have afterwards. If
@@ -226,34 +193,43 @@ class _Notes:
         """Merge changes of the file into the document, and then write the document to the file if they differ. Raises
         InvalidConfig, OSError."""
         with self._guard:
-            is_calm, self._seen = self._seen == (seen := file_state(self._path)) or is_last, seen
-            if seen and seen != self._read_at:  # if the file is missing, the notes are not emptied
-                if not is_calm:
-                    # The file has changed since the last check, so an editor may still be writing it. Wait for the next
-                    # check.
-                    return
-                self._take(self._read())
-                self._read_at = seen
-            self._announce(text := self._text())
-            if text != self._saved:
+            try:
+                self._compare(is_last)
+            except FileBusy:
+                self._show_saving(is_unsaved=True, is_waiting=True)
+            except InvalidConfig, OSError:
+                self._show_saving(is_unsaved=True)
+                raise
+
+    def _compare(self, is_last: bool) -> None:
+        is_calm, self._seen = self._seen == (seen := file_state(self._path)) or is_last, seen
+        is_changed = bool(seen) and seen != self._read_at  # if the file is missing, the notes are not emptied
+        # If the file has changed since the last check, an editor may still be writing it. It is then read later.
+        if is_changed and is_calm:
+            self._take(self._file.read())
+            self._read_at, is_changed = seen, False
+        self._announce(text := str(self._shared))
+        self._versions.store()
+        if text != self._saved:
+            if is_changed:
+                self._file.require_unused()
+            else:
                 self._write(text)
-            self._show_unsaved(False)
+        if text == self._saved:
+            self._show_saving(is_unsaved=False)
 
     def _write(self, text: str) -> None:
-        try:
-            replace_file(self._path, text.replace("\n", self._line_end).encode(self._encoding))
-        except OSError:
-            self._show_unsaved(True)
-            raise
-        self._keep_base(text)
-        self._has_written = True
-        # ``_read_at`` is not updated, so the next check reads the file again. An editor may have saved it right after
-        # our write.
-        self._seen = file_state(self._path)
+        is_written = self._file.replace(self._saved, text)
+        # Let the next check read the file again. An editor may have saved it right before or after our write.
+        self._seen, self._read_at = file_state(self._path), ()
+        if is_written:
+            self._has_written = True
+            self._keep_base(text)
 
-    def _show_unsaved(self, is_unsaved: bool) -> None:
-        if is_unsaved != self._is_unsaved:
-            self._page.state["unsaved"] = self._is_unsaved = is_unsaved
+    def _show_saving(self, is_unsaved: bool, is_waiting: bool = False) -> None:
+        if (is_unsaved, is_waiting) != (self._is_unsaved, self._is_waiting):
+            self._is_unsaved, self._is_waiting = is_unsaved, is_waiting
+            self._page.state.update({"unsaved": is_unsaved, "waiting": is_waiting})
 
     def status(self) -> str:
         """Return the number of words."""
@@ -265,10 +241,19 @@ class _Notes:
         folder = os.path.dirname(os.path.realpath(self._path))
         if not self._is_unsaved and (os.access(folder, os.W_OK) or not os.path.exists(folder)):
             return None
-        return Obstacle("The text cannot be saved.", f"Check the space and the rights for {self._path}.")
+        remedy = f"Check the space and the rights for {self._path}."
+        if self._is_unsaved and self._is_waiting:
+            remedy = f"Another program has {self._path} open for writing, so saving waits until it is closed."
+        return Obstacle("The text cannot be saved.", remedy)
 
     def finish(self) -> None:
         """Save the last changes, and name the file."""
         self.compare(is_last=True)
-        if self._has_written:
+        if self._is_waiting:
+            _log.warning(
+                "%s lacks the latest changes, because another program is writing it. They are kept: close that "
+                "program, and run this command again",
+                self._path,
+            )
+        elif self._has_written:
             self._page.report("saved", f"Saved: {self._path}", page=self._page.name, path=str(self._path))
