@@ -13,7 +13,7 @@ const applied = (text, edits) =>
   edits.reduce((text, [start, end, inserted]) => text.slice(0, start) + inserted + text.slice(end), text);
 
 /** @type {(old: string, text: string) => Edit} */
-function editBetween(old, text) {
+export function editBetween(old, text) {
   const shortest = Math.min(old.length, text.length);
   let [start, tail] = [0, 0];
   while (start < shortest && old[start] === text[start]) start++;

@@ -19,15 +19,24 @@ let beforeWord;
 /** Whether edits of others wait for the end of that word. */
 let isBehind = false;
 let hasFailed = false;
+/** The position of the cursor, if another writer has inserted text there since it was placed. */
+let crowdedAt = -1;
+/** @type {import("./undo.js").Undo | undefined} */
+let undo;
+/** @type {import("./undo.js").Version[]} the last texts, until `undo` is loaded */
+let versions = [{ text: "", isOwn: false }];
+let hasAskedForUndo = false;
 
 // Any edit by a script ends a composition, and leaves its syllables in the text. Android's keyboards also compose a
 // word that the cursor only touches, so a composition counts from its first change.
 const isComposing = () => beforeWord !== undefined && beforeWord !== area.value && document.activeElement === area;
 
 function statusText() {
-  if (state.data.unsaved) return t("unsaved", { name: state.data.name });
+  const { unsaved, waiting, name } = state.data;
+  if (unsaved && !waiting) return t("unsaved", { name });
+  if (unsaved && (room.online || !draft.isUnsent)) return t("waiting", { name });
   if (isBehind && room.online && !hasFailed) return t("finish-word");
-  if (!draft.isUnsent) return t("saved", { name: state.data.name });
+  if (!draft.isUnsent) return t("saved", { name });
   if (room.online && !hasFailed) return t("saving");
   return draft.isUnstored ? t("unstored") : t("unsent");
 }
@@ -51,18 +60,67 @@ function download(text) {
   make("a", { href, download: state.data.name }).click();
 }
 
+/** Loads the history, which a reader does not need. If that fails, the browser's own undo stays in use. */
+function loadUndo() {
+  if (hasAskedForUndo || !room.online) return;
+  hasAskedForUndo = true;
+  import("./undo.js").then(({ Undo }) => {
+    undo = new Undo(area, versions.splice(0), () => {
+      [beforeWord, crowdedAt] = [undefined, -1];
+      record();
+    });
+  }, console.warn);
+}
+
+/** @param {boolean} isOwn */
+function keepVersion(isOwn) {
+  if (undo || area.value === versions.at(-1)?.text) return;
+  if (versions.at(-1)?.isOwn === isOwn) versions.pop();
+  versions = [...versions.slice(-9), { text: area.value, isOwn }];
+  versions[0].isOwn = false;
+}
+
+/** Records what the person has changed. */
+function record() {
+  if (area.value !== draft.text) keepVersion(true);
+  if (document.activeElement === area || draft.isUnsent) loadUndo();
+  undo?.record();
+  draft.change(area.value);
+}
+
+/** @param {import("./drafts.js").Edit[]} edits of other writers */
+function follow(edits) {
+  const { scrollTop } = area;
+  let isCrowded = crowdedAt === area.selectionEnd;
+  for (const [start, end, text] of edits.reverse()) {
+    isCrowded ||= start === area.selectionStart;
+    area.setRangeText(text, start, end, "preserve");
+    undo?.follow([start, end, text]);
+  }
+  area.scrollTop = scrollTop;
+  crowdedAt = isCrowded && document.activeElement === area ? area.selectionEnd : -1;
+  if (edits.length) beforeWord = undefined; // not all browsers report this end of a composition
+  keepVersion(false);
+  draft.follow(area.value);
+}
+
+/** If two people begin to write at the same place, their words must not run together. @param {InputEvent} event */
+function makeRoom({ inputType, data }) {
+  const { value, selectionStart: at, selectionEnd } = area;
+  const wouldJoin = /^\s?\S\S$/.test(`${value.charAt(at - 1)}${data?.at(-1)}${value.charAt(at) || " "}`);
+  const isCrowded = at === crowdedAt && at === selectionEnd;
+  if (isCrowded && inputType === "insertText" && wouldJoin) area.setRangeText(" ", at, at, "start");
+  crowdedAt = -1;
+}
+
 /** Sends the own edits, and shows those of others. Returns false if the next answer must bring them again. */
 async function exchange() {
   const answer = await draft.send();
-  draft.change(area.value);
+  record();
   if (!answer || draft.isUnsent) return false;
   isBehind = isComposing() && answer.edits.length > 0;
   if (isBehind) return false;
-  const { scrollTop } = area;
-  for (const [start, end, text] of answer.edits.reverse()) area.setRangeText(text, start, end, "preserve");
-  area.scrollTop = scrollTop;
-  if (answer.edits.length) beforeWord = undefined; // not all browsers report this end of a composition
-  draft.follow(area.value);
+  follow(answer.edits);
   return true;
 }
 
@@ -88,7 +146,7 @@ async function sendLeftovers() {
 
 async function keepEqual() {
   for (let announced, isCurrent = false; ; await sleep(0.1)) {
-    draft.change(area.value);
+    record();
     draw();
     const isOutdated = announced !== state.data.version || !isCurrent;
     const isDue = draft.isUnsent || (isOutdated && !(isBehind && isComposing()));
@@ -112,8 +170,13 @@ for (const type of ["compositionstart", "compositionupdate", "compositionend", "
     else beforeWord = type === "compositionstart" ? area.value : undefined;
   });
 }
+area.addEventListener("focus", loadUndo);
+area.addEventListener("beforeinput", makeRoom);
+area.onpointerdown = () => {
+  crowdedAt = -1;
+};
 area.oninput = () => {
-  draft.change(area.value);
+  record();
   draw();
 };
 find("#save")?.addEventListener("click", () => download(area.value));
