@@ -250,6 +250,10 @@ def event_log(stage):
     stage.provide(log=stage.node.eventlog("SCORES"))
 
 
+def render(scene: str, width: int = 0) -> str:
+    return scene.upper()
+
+
 @scene("Services.jobs")
 def worker_and_issuer(stage):
     """The worker does one job, so that the next one is left for the example."""
@@ -260,9 +264,16 @@ def worker_and_issuer(stage):
         jobs.put("frame 2")
 
     worker = stage.enter_context(ThreadPoolExecutor(1)).submit(work)
-    stage.provide(render=str.upper)
+    stage.peer().function(render)
+    stage.provide(render=render)
     yield
     worker.result()
+
+
+@scene("CallTicket")
+def waiting_call(stage):
+    stage.peer().function(render)
+    stage.provide(ticket=stage.node.jobs(render).put("kitchen"))
 
 
 @scene("Ticket")

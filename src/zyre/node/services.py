@@ -348,15 +348,25 @@ class Services:
     ) -> Jobs | FunctionJobs[..., Any]:
         """Return the queue of a function, or the queue with a name; see ``zyre.jobs``.
 
-            def render(scene: str, width: int) -> bytes: ...
-
             ticket = node.jobs(render).put("kitchen", 640)
             picture = ticket.result(timeout=60)
 
         A job is a call that waits until a node that offers the function with ``@node.function`` is free. If that worker
         vanishes or fails, another one gets the job. With ``Node(store=...)``, jobs and results are also kept on disk,
-        beside the store, and survive a restart of the node that has put them. The options are:
+        beside the store, and survive a restart of the node that has put them.
 
+        With a name in place of a function, the node joins that group, and workers take the jobs themselves:
+
+            picture = node.jobs("RENDER").put("frame 1").result(timeout=60)
+
+            for job in node.jobs("RENDER"):
+                job.done(render(job.value))
+
+        Only paired computers take part. With ``open=True``, so does every other one that has opened the group, too.
+
+        Raises InvalidName, InvalidConfig, InvalidType, NodeNotStarted, StoreError. The queue of a function has options:
+
+        Args:
             priority: jobs with a higher one come first. The default is 0.
             tries: the number of failures after which a job is given up. The default is 3.
             id: a name for the job. If a job with this name is stored, ``put`` returns its ticket.
@@ -365,17 +375,6 @@ class Services:
             peer: the name or uuid of the node that keeps the queue, if it is not this one.
             timeout: seconds to wait for each reply of ``peer``. The default is ``Timing.request``.
             name: the name under which the function is offered, if the Python function has another one.
-
-        With a name in place of a function, the node joins that group, and workers take the jobs themselves:
-
-            ticket = node.jobs("RENDER").put("frame 1")
-
-            for job in node.jobs("RENDER"):
-                job.done(render(job.value))
-
-        Only paired computers take part. With ``open=True``, so does every other one that has opened the group, too.
-
-        Raises InvalidName, InvalidConfig, InvalidType, NodeNotStarted, StoreError.
         """
         from zyre.jobs import FunctionJobs, Jobs
         from zyre.jobs.service import JobsService

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import os
 import shutil
 import time
 from collections.abc import Callable
@@ -12,6 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.files.trash.trash_bin import TrashBin, place_of_trash
 from zyre.support.disk.textfiles import decode_text
+from zyre.support.system.dates import set_file_time
 from zyre.web.pages.notes.merging import edits_between
 from zyre.web.pages.notes.notes_file import NotesFile
 
@@ -108,7 +108,7 @@ class EarlierVersions:
         try:
             self._file.write_copy(copy := temporary / self._name, version.text)
             with suppress(OSError):
-                os.utime(copy, (version.since, version.since))
+                set_file_time(copy, round(version.since * 1e9))
             with trash_bin.replacing(copy, by):
                 pass
             trash_bin.sync_and_evict()
