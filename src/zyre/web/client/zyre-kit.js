@@ -1,7 +1,7 @@
 // Parts that several ready pages use. They are no interface for other pages, and may change.
 import { STAGE } from "./zyre-devices.js";
 import { explain, make } from "./page.js";
-import { actsOn } from "./zyre-taps.js";
+import { actsOn, hasSettled } from "./zyre-taps.js";
 
 export { addKeyOnClick, realHash } from "./zyre-alias.js";
 export { showCodes } from "./zyre-invite.js";
@@ -9,7 +9,7 @@ export { recognize } from "./zyre-refusals.js";
 export { sendFiles } from "./zyre-sending.js";
 export { fillStage, isStage, Stage, useStage } from "./zyre-stage.js";
 export { useKeptLanguages } from "./zyre-switch.js";
-export { actsOn, hasSettled } from "./zyre-taps.js";
+export { actsOn, hasSettled };
 export { borrowTexts, isWrittenAlike, partsOf } from "./zyre-texts.js";
 
 export const counted = (number, noun) => `${number.toLocaleString("en")} ${noun}${number === 1 ? "" : "s"}`;
