@@ -160,7 +160,7 @@ def test_phones_and_a_node_meet_at_a_barrier(browser, node, site, port):
 def test_pages_and_programs_share_an_event_log(browser, node, site, port):
     with zyre.Node("desk", interface="lo", port=port) as desk:
         log = desk.eventlog("CLASS")
-        for content in (b"old", b"text", b"\xff", b'{"a": 1}'):
+        for content in ("old", "text", b"\xff", {"a": 1}):
             log.append(content)
         until(lambda: node.peers_in("CLASS"))
         mia = open_phone(browser, site.url)
