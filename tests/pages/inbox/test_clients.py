@@ -12,6 +12,7 @@ from tests.pages.host import Guest
 from tests.pages.inbox.places import files, fill
 from tests.support.disk import needs_links
 from tests.support.nodes import until
+from zyre.cli.start.web.page_folders import PageFolders
 from zyre.cli.start.web.run import _start_programs
 from zyre.files import Trash
 from zyre.files.trash.trash_bin import TrashBin
@@ -64,7 +65,8 @@ class Client:
 def dav(tmp_path, stack):
     node = stack.enter_context(lone_node())
     surroundings = Surroundings(node, tmp_path, "secret", lambda *texts, **fields: None, False, False)
-    pages = _start_programs(stack, surroundings, {"inbox": {"folder": tmp_path / "inbox"}}, ())
+    folders = PageFolders(stack, surroundings.data, "", is_stored=False)
+    pages = _start_programs(stack, surroundings, folders, {"inbox": {"folder": tmp_path / "inbox"}}, ())
     site = stack.enter_context(serve_pages(pages, new_invitation(key="secret"), "host", Listening(0), LinkHistory())[0])
     return Client(stack.enter_context(Guest(site.url, "inbox")), tmp_path / "inbox")
 

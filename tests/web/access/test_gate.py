@@ -17,6 +17,7 @@ from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from tests.web.http_client import LOCAL, unlock
 from zyre.cli import READY_PAGES
+from zyre.cli.start.web.page_folders import PageFolders
 from zyre.cli.start.web.run import _start_programs
 from zyre.web import serve
 from zyre.web.access import invitation
@@ -60,7 +61,8 @@ def folder_site(node, tmp_path):
 @pytest.fixture
 def home_site(node, tmp_path, home, stack):
     surroundings = Surroundings(node, tmp_path, "secret", lambda *texts, **fields: None, False, False)
-    pages = _start_programs(stack, surroundings, {name: {} for name in READY_PAGES}, ())
+    folders = PageFolders(stack, surroundings.data, "", is_stored=False)
+    pages = _start_programs(stack, surroundings, folders, {name: {} for name in READY_PAGES}, ())
     link = new_invitation(key="secret", seconds=3600, documents=["name"])
     with serve_pages(pages, link, "host", Listening(0), LinkHistory())[0] as site:
         yield site
