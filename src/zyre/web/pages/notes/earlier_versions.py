@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import math
-import shutil
 import time
 from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from zyre.files.trash.trash_bin import TrashBin, place_of_trash
+from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.textfiles import decode_text
 from zyre.support.system.dates import set_file_time
 from zyre.web.pages.notes.merging import edits_between
@@ -99,18 +98,13 @@ class EarlierVersions:
         return False
 
     def _put(self, version: _Version, by: str) -> None:
-        # The file may never have had this version, or an editor has overwritten it. So the version is written to a
-        # temporary folder, under the file's name, and goes from there into the trash of the file's folder.
-        folder = self._trash.folder
-        temporary = folder / self._file.temporary("version").name
-        trash_bin = TrashBin(temporary, f"../{place_of_trash(folder)}", loses_nothing=True)
-        temporary.mkdir(mode=0o700, exist_ok=True)
+        # The file may never have had this version, or an editor has overwritten it. So we write a copy for the trash.
+        copy = self._file.temporary("version")
         try:
-            self._file.write_copy(copy := temporary / self._name, version.text)
+            self._file.write_copy(copy, version.text)
             with suppress(OSError):
                 set_file_time(copy, round(version.since * 1e9))
-            with trash_bin.replacing(copy, by):
-                pass
-            trash_bin.sync_and_evict()
+            self._trash.adopt(copy, self._name, kind="replaced", by=by, ticket="")
         finally:
-            shutil.rmtree(temporary, ignore_errors=True)
+            with suppress(OSError):
+                remove_file(copy)

@@ -129,7 +129,7 @@ function offer({ key, text, forget }, cause) {
   offered.add(key);
   toast(t("leftover", { cause }), t("save-leftover"), () => {
     download(text);
-    forget();
+    toast(t("leftover-saved"), t("discard-leftover"), forget); // a page cannot tell whether a download was cancelled
   });
 }
 
