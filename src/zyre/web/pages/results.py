@@ -19,6 +19,7 @@ from zyre.files.names import free_name
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.syncing import write_file
 from zyre.support.disk.textfiles import user_path
+from zyre.support.disk.user_files import read_user_file
 from zyre.web.digest import digest_of
 from zyre.web.site.page import Page
 
@@ -127,7 +128,7 @@ class _ResultFile:
         with suppress(OSError):
             if text := read_or_give_up(self._note, _NOTE_TITLE, loss=loss, remedy=remedy):
                 given, path, digests = json.loads(text)
-                former = Path(path).read_bytes() if given == self._given else b""
+                former = read_user_file(Path(path)) if given == self._given else b""
                 if _digest(former) in digests and (is_log or former.count(b"\r\n") <= data.count(b"\r\n")):
                     self.path, self._digest = Path(path), _digest(former)
                     self._earlier = former if is_log else b""

@@ -15,6 +15,7 @@ from zyre.cli.start.web.data_folder import DATA, lock_folder
 from zyre.errors import StoreError
 from zyre.web.digest import digest_of
 from zyre.web.pages.results import home_folder
+from zyre.web.stores.registry import state_file
 
 __all__ = ["OUTPUTS", "PageFolders", "node_store", "paths_of", "subject_of"]
 
@@ -54,7 +55,8 @@ class PageFolders:
 
     def of_ready(self, name: str, options: Mapping[str, Any]) -> Path:
         """Return the folder of a ready page. Raises StoreError."""
-        if name in _OF_THE_LINK or (self._site / f"{name}.page").exists():
+        earlier = self._site / f"{name}.page", state_file(self._site, options.get("group", name.upper()))
+        if name in _OF_THE_LINK or any(path.exists() for path in earlier):
             return self._site
         default = home_folder("Notes.md" if name == "notes" else name.title()).resolve()
         places = [str(path) for path in paths_of(options) if path != default]

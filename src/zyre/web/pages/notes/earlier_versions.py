@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.textfiles import decode_text
+from zyre.support.disk.user_files import read_user_file
 from zyre.support.system.dates import set_file_time
 from zyre.web.pages.notes.merging import edits_between
 from zyre.web.pages.notes.notes_file import NotesFile
@@ -94,7 +95,7 @@ class EarlierVersions:
         """Whether the latest version in the trash contains all of a text."""
         for latest in self._trash.contents.files(self._name)[:1]:
             with suppress(OSError, UnicodeDecodeError):
-                return not _lost_chars(text, decode_text(latest.content.read_bytes()).replace("\r\n", "\n"))
+                return not _lost_chars(text, decode_text(read_user_file(latest.content)).replace("\r\n", "\n"))
         return False
 
     def _put(self, version: _Version, by: str) -> None:
