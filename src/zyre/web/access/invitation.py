@@ -112,8 +112,6 @@ class Invitation:
     main: str = ""
     """The group that a page uses by default. It is set if the site is a single file or an app that names its own
     groups, or if ``zyre web`` serves it."""
-    fixed_groups: frozenset[str] = frozenset()
-    """Those of ``groups`` that stay if the page is edited to name other groups."""
     open_groups: frozenset[str] = frozenset()
     """Groups in which pages may change all values, even if ``only_own`` is set. The pages behind one home page share a
     link, but need different rights."""
@@ -123,6 +121,8 @@ class Invitation:
     """Whether this link must not be passed on. Its pages invite others with the site's first link instead."""
     functions: frozenset[str] = frozenset()
     """Functions and services that pages with this key may call, unless ``read_only`` is set. ``*`` stands for all."""
+    fixed_groups: frozenset[str] = frozenset()
+    """Those of ``groups`` that stay if the page is edited to name other groups."""
 
     def rights_in(self, group: str) -> Rights:
         """Return the values of a group's shared state that pages with this key may write."""

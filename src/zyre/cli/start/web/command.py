@@ -101,7 +101,7 @@ def web() -> None:
     multiple=True,
     metavar="GROUP",
     help="Exact name of a group or topic that guests may use; may be repeated. "
-    "A FILE or an app also has those that it names.",
+    "It adds to those of a FILE or an app.  [default for a FILE or an app: those that it names]",
 )
 @click.option("--files", type=DrivePath(file_okay=False), metavar="DIR", help="Share this folder with the pages.")
 @click.option(
