@@ -29,7 +29,8 @@ class Home:
         self.start("10.0.0.3")
 
     def start(self, address, key="key"):
-        page = SimpleNamespace(data=self.data, surroundings=SimpleNamespace(key=key, former_key=None))
+        surroundings = SimpleNamespace(key=key, former_key=None, is_link_new=False)
+        page = SimpleNamespace(data=self.data, surroundings=surroundings)
         self.accounts = Accounts(page, self.inbox)
         self.calls = Returning(self.accounts, self.inbox, lambda: self.now)
         self.calls.on_link(f"http://{address}:8080/#{key}")

@@ -59,13 +59,13 @@ def folder_site(node, tmp_path):
 
 
 @pytest.fixture
-def home_site(node, tmp_path, home, stack):
+def home_site(node, tmp_path, home):
     surroundings = Surroundings(node, tmp_path, "secret", lambda *texts, **fields: None, False, False)
-    folders = PageFolders(stack, surroundings.data, "", is_stored=False)
-    pages = _start_programs(stack, surroundings, folders, {name: {} for name in READY_PAGES}, ())
-    link = new_invitation(key="secret", seconds=3600, documents=["name"])
-    with serve_pages(pages, link, "host", Listening(0), LinkHistory())[0] as site:
-        yield site
+    with ExitStack() as stack:  # the pages must end before their node
+        folders = PageFolders(stack, surroundings.data, "", is_stored=False)
+        pages = _start_programs(stack, surroundings, folders, {name: {} for name in READY_PAGES}, ())
+        link = new_invitation(key="secret", seconds=3600, documents=["name"])
+        yield stack.enter_context(serve_pages(pages, link, "host", Listening(0), LinkHistory())[0])
 
 
 def routes_of(routes, page=""):

@@ -48,11 +48,9 @@ def test_other_keys_are_refused(own, presented):
 
 def test_a_restart_with_a_key_that_looks_the_same_replaces_no_link(tmp_path):
     def start(key):
-        with (
-            open_site_store("site", "", str(tmp_path), key=key) as store,
-            links_in_use(store.history, (store.chosen_key, store.host_key)) as history,
-        ):
-            return store.chosen_key, store.host_key, history
+        with open_site_store("site", "", str(tmp_path), key=key) as store:
+            keys = store.links.guest_key, store.links.host_key
+            return *keys, links_in_use(store.history, keys)
 
     assert start(PASTED) == start(TYPED)
     assert TYPED in start("other")[2].ended_keys
