@@ -17,17 +17,18 @@ from zyre.web.digest import digest_of
 from zyre.web.pages.results import home_folder
 from zyre.web.stores.registry import state_file
 
-__all__ = ["OUTPUTS", "PageFolders", "node_store", "paths_of", "subject_of"]
+__all__ = ["UNSHOWN", "PageFolders", "node_store", "paths_of", "subject_of"]
 
-#: Options that only say where results and copies are written. Changing them does not give the site a new link.
-OUTPUTS: Final = ("out", "to", "cable")
+#: Options that name nothing that their page shows: the places of results and copies, and the inbox that a wall hides.
+#: Changing them gives the page neither a new link nor another folder.
+UNSHOWN: Final = ("out", "to", "cable", "inbox")
 #: Pages that store passwords or guests of one link. Their data stays in the folder that has the link.
 _OF_THE_LINK: Final = ("door", "inbox", "camera")
 
 
 def paths_of(options: Mapping[str, Any]) -> list[Path]:
     """Return the files and folders that a ready page shows with these options."""
-    return [value.resolve() for option, value in options.items() if isinstance(value, Path) and option not in OUTPUTS]
+    return [value.resolve() for option, value in options.items() if isinstance(value, Path) and option not in UNSHOWN]
 
 
 def subject_of(name: str, options: Mapping[str, Any]) -> str:

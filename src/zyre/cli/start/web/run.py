@@ -21,7 +21,7 @@ from zyre.cli.start.web.data_folder import SiteStore, open_site_store
 from zyre.cli.start.web.default_group import with_default_group
 from zyre.cli.start.web.obstacles import ObstacleReport
 from zyre.cli.start.web.options import SiteSettings
-from zyre.cli.start.web.page_folders import OUTPUTS, PageFolders, node_store, paths_of, subject_of
+from zyre.cli.start.web.page_folders import UNSHOWN, PageFolders, node_store, paths_of, subject_of
 from zyre.cli.start.web.screen import Code, Screen, side_by_side
 from zyre.cli.start.web.site_links import Purpose
 from zyre.services.circles import circles_of
@@ -295,7 +295,7 @@ def run_pages(
     name = next(iter(ready), "page") if is_direct else "home"
     # A link that survives a restart must not give access to other files than before, nor a home page's link to another
     # door or camera. So these arguments select the site's folder, which holds the keys of its links.
-    given = [value for options in ready.values() for option, value in options.items() if option not in OUTPUTS]
+    given = [value for options in ready.values() for option, value in options.items() if option not in UNSHOWN]
     shown_paths = (path for options in ready.values() for path in paths_of(options))
     places = sorted(map(str, (*(path.resolve() for path in own), *shown_paths)))
     places += [value for value in given if isinstance(value, str) and value and not is_direct]
