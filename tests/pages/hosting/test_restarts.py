@@ -54,7 +54,7 @@ ADDED = {
     "music": {"--silent": None},
     **{name: {"--out": "out.csv"} for name in ("vote", "talk", "game")},
 }
-#: Options whose job is to name other data, or to begin without it.
+#: Options that are meant to name other data, or to begin without it.
 CHOOSING = {"--fresh", "folder --store", "chat --group", "photos --group"}
 #: The data of these pages is in the folder of their link, which only their paths and ``--internet`` choose.
 OF_THE_LINK = {

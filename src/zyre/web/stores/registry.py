@@ -50,7 +50,7 @@ class Stores:
         self.unstored: set[str] = set()
         """Groups with a state that is not kept in ``folder``."""
         self.folders: dict[str, Path] = {}
-        """The folder for the state of each group whose page has a data folder of its own."""
+        """If a page has its own data folder, that folder for each of its groups."""
         self.guarded: set[str] = set()
         """Groups with a state in which guests with limited rights write only to maps and counters."""
         self._stores: dict[tuple[str, bool], Store] = {}

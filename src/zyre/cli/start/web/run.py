@@ -55,7 +55,7 @@ _STATUS_LINE_INTERVAL: Final = 0.25
 #: Maximum number of pending events to process at shutdown. Without a limit, a peer that keeps sending could delay the
 #: shutdown.
 _MAX_FINAL_EVENTS: Final = 100_000
-#: Pages whose link ends with their round, if they are served alone.
+#: If one of these pages is served alone, its link ends with its round.
 _ONE_ROUND: Final = ("vote", "talk")
 #: The label of the host's link, for each page that has extra controls for the host (the person running the site).
 _FOR_HOST: Final = {

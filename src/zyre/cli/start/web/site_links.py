@@ -28,7 +28,7 @@ _LASTING: Final = "zyre-links.secret"
 _LASTING_TITLE: Final = "zyre links 1"
 _PURPOSES: Final = "zyre-purposes.secret"
 _PURPOSES_TITLE: Final = "zyre link purposes 1"
-#: Number of purposes whose links a site remembers. The link that was unused for the longest time ends first.
+#: Number of links that a site remembers. The link that was unused for the longest time ends first.
 _MAX_PURPOSES: Final = 100
 
 _log = logging.getLogger("zyre")

@@ -106,7 +106,7 @@ def merged_edits(base: str, mine: str, theirs: str, is_repeated: bool = False) -
 
 
 def _near(edits: list[Edit], edit: Edit) -> list[Edit]:
-    """Return the one of ``edits`` whose range contains that of ``edit``, if there is one."""
+    """Return the one of ``edits`` that covers the range of ``edit``, if there is one."""
     index = bisect_right(edits, edit.start, key=lambda one: one.start)
     return [one for one in edits[max(0, index - 1) : index] if edit.end <= one.end]
 
