@@ -9,7 +9,7 @@ import pytest
 import zyre
 from tests.support.loops import LOOPS
 from tests.support.nodes import in_threads, meeting, repeat, until
-from tests.support.patience import PATIENCE
+from tests.support.patience import PATIENCE, patience
 
 pycrdt = pytest.importorskip("pycrdt", reason="needs the extra documents")
 
@@ -76,7 +76,7 @@ def test_a_transaction_that_hangs_is_named(notes, monkeypatch, caplog):
 
 
 def test_an_observer_that_hangs_is_named(monkeypatch, caplog):
-    monkeypatch.setattr("zyre.documents.service.STUCK_AFTER", 0.1)
+    monkeypatch.setattr("zyre.documents.service.STUCK_AFTER", patience(0.3))  # time to reach the observer
     may_return = threading.Event()
 
     def slow_observer(event):
