@@ -10,6 +10,7 @@ import pycrdt
 
 from zyre.documents.plain_values import copy_for, writing_through
 from zyre.documents.shared_doc import SharedDoc
+from zyre.documents.storable import storable
 from zyre.services.handles import Handle
 
 __all__ = ["DocumentHandle"]
@@ -42,7 +43,7 @@ class DocumentHandle(Handle, SharedDoc):
         return self._hand_out(key, self._original.get(key, type=type))
 
     def __setitem__(self, key: str, value: Any) -> None:
-        super().__setitem__(key, value)
+        super().__setitem__(key, storable(value))
         self._shared[key] = copy_for(self._original, value)
         self._handed_out[key] = weakref.ref(writing_through(value, self._original))
 

@@ -13,6 +13,7 @@ from typing import Any
 import pycrdt
 
 from zyre.documents.shared_doc import SharedDoc
+from zyre.documents.storable import storable
 from zyre.errors import Conflict
 from zyre.support.live_values import CONTAINERS, Source, plain
 
@@ -71,7 +72,7 @@ class _Interceptor:
         return writing_through(self._twin._maybe_as_type_or_doc(stored), self._document)
 
     def _write(self, key: str | int, value: object) -> None:
-        self._twin._set(key, value)
+        self._twin._set(key, storable(value))
         writing_through(value, self._document)
 
 
@@ -97,10 +98,10 @@ class _Entry(Source):
         if not (exists and _are_same(shared[place], self.saved)):
             raise Conflict(f"the document {shared.doc._name!r}", str(place))
         if isinstance(place, str):
-            shared[place] = plain(value)
+            shared[place] = storable(plain(value))
         else:
             # Insert first, so that the old value remains if pycrdt refuses the new one.
-            shared.insert(place, plain(value))
+            shared.insert(place, storable(plain(value)))
             del shared[place + 1]
         self.saved = shared[place]
 
