@@ -5,6 +5,7 @@ import json
 import math
 import tracemalloc
 from collections import deque
+from collections.abc import Sequence
 from dataclasses import InitVar, dataclass, field
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -42,6 +43,11 @@ class Length:
 
     def __post_init__(self, unit):
         self.metres *= {"cm": 0.01, "km": 1000}[unit]
+
+
+@dataclass
+class Route:
+    legs: list[list[Length]]
 
 
 @dataclass
@@ -221,6 +227,26 @@ class Gain(enum.Enum):
     HALF = 0.5
 
 
+@dataclass
+class Box[T]:
+    item: T
+    spare: list[T | None] = field(default_factory=list)
+
+
+@dataclass
+class Event:
+    data: Any = None
+    notes: dict[str, Any] | None = None
+    rows: Sequence[dict] = ()
+    pair: tuple[date, Any] | None = None
+    tagged: Optional["Tagged"] = None  # noqa: UP037, UP045
+
+
+class Tagged(TypedDict):
+    day: date
+    extra: NotRequired[list]
+
+
 def dated():
     value = Dated()
     value.at = date(2030, 1, 2)
@@ -263,6 +289,9 @@ UNCHANGED = [
     (dated(), Dated),
     (Order("Ann", "a/b"), Order),
     (Untyped(1), Untyped),
+    (Box(date.min, [date.max, None]), Box[date]),
+    (Box(Dog("Rex")), Box[Dog]),
+    (Event({1: [b"a", math.nan]}, {"a": None}, [{"a": 1}], (date.min, 1), {"day": date.max, "extra": [1]}), Event),
     ([Ping(NOON, b"\xff"), Ping(NOON), Pong(NOON)], list[Ping | Pong]),
     (Row(math.inf, timedelta(seconds=1.5)), Row),
     (Limit(volts=5, A=1), Limit),
@@ -319,11 +348,28 @@ def test_the_missing_values_of_pandas_arrive_as_none():
     ("value", "text"),
     [
         ([Length(2, "km")], r"value\[0\]\.metres would arrive as 20.0 instead of 2000"),
+        (Route([[Length(2, "km")]]), r"value\.legs\[0\]\[0\]\.metres would arrive as"),
         (Cents(2), r"value\.amount would arrive as 20000"),
         (Millis(value=1), r"value\.value would arrive as 1000000"),
         (Deadline(at="2030-01-02T03:04:00"), r"value\.at would arrive as datetime"),
         (Hidden(note="a"), r"value\.note is not sent by pydantic"),
         (Search(since=2**53 + 1), r"value\.since would arrive as .* Declare it as int"),
+        (Animal(5), r"value\.name must be str, not 5, so it could not be received as Animal"),
+        ([Move(), Move(y="far")], r"value\[1\]\.y must be int"),
+        ({"a": Move(x=None)}, r"value\['a'\]\.x must be int"),
+        ((1, Zoo([Animal(None)])), r"value\[1\]\.animals\[0\]\.name must be str"),
+        (Box(Move(x=0.5)), r"value\.item\.x must be int"),
+        (Sensor.model_construct(name=5), r"value\.name is refused by Sensor"),
+        (Pong("noon"), r"value\.sentAt must be a datetime"),
+        (Event(date.min), r"value\.data is a date, but the field's annotation has no type"),
+        (Event([{"size": (640, 480)}]), r"value\.data\[0\]\['size'\] is a tuple"),
+        (Event({date.min: 1}), "is a date"),
+        (Event(notes={"a": Move()}), r"value\.notes\['a'\] is a Move"),
+        (Event(rows=[{"a": Gain.HALF}]), r"value\.rows\[0\]\['a'\] is a Gain"),
+        (Event(pair=(date.min, {1})), r"value\.pair\[1\] is a set"),
+        (Event(tagged={"day": date.min, "extra": [Path()]}), r"value\.tagged\['extra'\]\[0\] is a \w*Path"),
+        ({"all": [Box(Untyped(Decimal(1)))]}, r"value\['all'\]\[0\]\.item\.anything is a Decimal"),
+        (Loose(anything=1, more=NOON), r"value\.more is a datetime"),
         (pandas.DataFrame({"a": [1]}), "to_dict"),
         (Zoo([Dog("Rex", 3)]), r"value\.animals\[0\] is a Dog.*Animal \| Dog"),
         (Site(sensor=Thermometer(name="a", celsius=1)), r"value\.sensor is a Thermometer"),
@@ -341,6 +387,12 @@ def test_a_value_that_would_change_is_refused_by_the_sender(value, text):
     with pytest.raises(InvalidPayload, match=text) as caught:
         to_frames(value)
     assert "sesame" not in str(caught.value)
+
+
+def test_the_remedy_for_a_field_without_a_type_works():
+    event = Event(to_plain({"at": NOON, "size": (640, 480)}))
+    assert from_frames(to_frames(event), Event).data == event.data
+    assert from_frames(to_frames(to_plain(Animal(5)))) == {"name": 5}
 
 
 def test_the_sender_builds_its_copy_from_the_message():

@@ -5,7 +5,8 @@ message never names a type: only the receiver's annotation does.
 
 msgspec writes and reads. Left alone, it would change some values in silence, such as NaN or bytes. So ``survey`` looks
 at each value first, and ``writing`` makes plain data of those that msgspec cannot be given. ``rehearsal`` refuses a
-value that its own class would change on arrival. In the other direction, ``targets`` describes an annotation to
+value that its own class would reject or change on arrival, and ``untyped`` one that would change in a field of the type
+Any. In the other direction, ``targets`` describes an annotation to
 msgspec.
 """
 

@@ -17,9 +17,10 @@ from zyre.conversion.arrays.packing import pack_value
 from zyre.conversion.arrays.unpacking import unpack_marked
 from zyre.conversion.faults import TOO_DEEP, Fault, UnsendableValue, WrongValue, mismatch, too_large
 from zyre.conversion.marks import has_marks, read_marked, write_marked
-from zyre.conversion.reading import reader_for
+from zyre.conversion.reading import from_plain, reader_for
 from zyre.conversion.records import is_record
 from zyre.conversion.survey import BoundedDeque, NotJson, survey
+from zyre.conversion.untyped import check_untyped, has_untyped_fields
 from zyre.conversion.writing import make_plain
 from zyre.errors import InvalidType
 from zyre.payload import Join
@@ -48,18 +49,20 @@ def to_frames(value: object, name: str = "value", join: Join = b"".join, *, anno
     if (annotation is Any or annotation is type(value)) and _is_small_scalar(value):
         return (_encode(value),)
     try:
-        kinds = survey(value)
+        kinds = frozenset(survey(value))
         frames = (_write(value, join, is_json=NotJson not in kinds),)
+        if has_untyped_fields(kinds):
+            check_untyped(value)
         if annotation is not Any:
             received = from_frames(frames, annotation, name)
-            if rehearsal.is_worth_comparing(frozenset(kinds)):
+            if rehearsal.is_worth_comparing(kinds):
                 rehearsal.compare(value, received)
             if BoundedDeque in kinds and deque in survey(received):
                 raise Fault(
                     "has a deque that would lose its maxlen: use a list, and shorten it with del items[:-COUNT]"
                 )
-        elif kinds and rehearsal.may_change(frozenset(kinds)):
-            rehearsal.compare(value, _read_back(frames, type(value)))
+        elif rehearsal.has_records(kinds):
+            _rehearse(value, frames, kinds)
     except Fault as fault:
         raise UnsendableValue(fault.path_from(name), fault.problem) from fault.__cause__
     except WrongValue as error:
@@ -69,12 +72,29 @@ def to_frames(value: object, name: str = "value", join: Join = b"".join, *, anno
     return frames
 
 
-def _read_back(frames: tuple[bytes, ...], kind: type) -> object:
-    """Return the copy of a value for a rehearsal. A record is read as its class at once, because that is faster."""
-    if is_record(kind):
-        with suppress(WrongValue, InvalidType):
-            return from_frames(frames, kind)
-    return read_plain(frames)
+def _rehearse(value: object, frames: tuple[bytes, ...], kinds: frozenset[type]) -> None:
+    """Raise Fault unless each record in a value can be read as its own class, and is unchanged then."""
+    if (annotation := _evident_type(value)) is not None:
+        with suppress(WrongValue, InvalidType):  # the slower way below decides, and gives the remedy
+            if rehearsal.may_change(kinds):
+                rehearsal.compare(value, from_frames(frames, annotation))
+            elif frames[0][:4] == MARK:
+                from_plain(make_plain(value), annotation)  # reading the frame would copy its arrays
+            else:
+                from_frames(frames, annotation)
+            return
+    rehearsal.compare(value, read_plain(frames))
+
+
+def _evident_type(value: Any) -> Any:
+    """Return the type of a record, or of a list or dict with records of one class. Returns None for other values."""
+    kind = type(value)
+    if kind is not list and kind is not dict:
+        return kind if is_record(kind) else None
+    item, *others = set(map(type, value if kind is list else value.values()))
+    if others or not is_record(item):
+        return None
+    return list[item] if kind is list else dict[str, item]  # type: ignore[valid-type]
 
 
 def _is_small_scalar(value: object) -> bool:

@@ -1,8 +1,10 @@
 """Refuses a value that would arrive changed, although the receiver has the sender's classes.
 
+Python does not check the annotations of a dataclass, but the receiver does. So the sender reads its own frame first.
+
 The receiver builds a class with its constructor, so a ``__post_init__`` or a validator runs a second time. It also
 builds the declared class of a field, and not the subclass that the sender has put there. We cannot tell from a class
-what its code does, so the sender reads its own frame, and compares. Values without such classes skip this step.
+what its code does, so for such classes the sender also compares the copy with the value.
 """
 
 from __future__ import annotations
@@ -22,15 +24,24 @@ from zyre.conversion.records import fields_of, has_own_code, hints_of, is_record
 from zyre.conversion.survey import survey
 from zyre.conversion.writing import in_order, make_plain
 
-__all__ = ["compare", "is_worth_comparing", "may_change"]
+__all__ = ["compare", "has_records", "is_worth_comparing", "may_change"]
 
 _SEQUENCES: Final = (list, tuple, deque)
+_CONTAINERS: Final = (*_SEQUENCES, Mapping)
+_UNFIT: Final = "Correct the value or the annotation, or send zyre.conversion.to_plain(value), which is not checked"
+
+
+@cached_by_type
+def has_records(kinds: frozenset[type]) -> bool:
+    return any(map(is_record, kinds))
 
 
 @cached_by_type
 def may_change(kinds: frozenset[type]) -> bool:
-    """Whether a value with parts of these classes needs a rehearsal."""
+    """Whether a value with parts of these classes must be compared with its copy."""
     records = list(filter(is_record, kinds))
+    if len(records) > 1 and any(getattr(kind, "__parameters__", ()) for kind in records):
+        return True  # the copy has plain data in place of a type variable, which only ``compare`` reads
     if records and int in kinds:  # a field of the type float would round it
         return True
     if any(models.has_own_rules(kind) if is_model(kind) else has_own_code(kind) for kind in records):
@@ -58,11 +69,15 @@ def compare(sent: Any, received: Any, *, keeps_types: bool = False) -> None:
     With ``keeps_types``, a date that has become its text is a fault, too."""
     if is_record(type(sent)) and not is_record(type(received)):
         try:
-            received = reader_of(type(sent)).read(received, has_marks=has_marks(survey(received)))
-        except Exception:
-            # A receiver with this class gets the same error. One without it gets the right fields.
+            reader = reader_of(type(sent))
+        except Exception:  # no receiver can declare this class, and the others get the right fields
             return
-    if not _may_hide_change(type(sent)) and _are_equal(sent, received):
+        try:
+            received = reader.read(received, has_marks=has_marks(survey(received)))
+        except Fault as fault:
+            fault.problem += f", so it could not be received as {type(sent).__name__}. {_UNFIT}"
+            raise
+    if not _may_hide_change(sent) and _are_equal(sent, received):
         return
     if is_record(type(sent)):
         _compare_records(sent, received)
@@ -133,10 +148,17 @@ def _compare_parts(parts: Iterable[tuple[Any, Any, Any]], step: Callable[[Any], 
             raise
 
 
+def _may_hide_change(value: Any) -> bool:
+    """Whether a value may contain a class that changes a field, and leaves that field out of its ``==``."""
+    if not isinstance(value, _CONTAINERS):
+        return _has_code_within(type(value))
+    kinds = set(map(type, value.values() if isinstance(value, Mapping) else value))
+    return any(issubclass(kind, _CONTAINERS) or _has_code_within(kind) for kind in kinds)
+
+
 @cached_by_type
-def _may_hide_change(kind: type) -> bool:
-    """Whether a class may change a field that its ``==`` leaves out."""
-    return is_record(kind) and not is_model(kind) and has_own_code(kind)
+def _has_code_within(kind: type) -> bool:
+    return is_record(kind) and any(not is_model(one) and has_own_code(one) for one in (kind, *_records_within(kind)))
 
 
 def _are_equal(one: object, other: object) -> bool:

@@ -25,7 +25,7 @@ from zyre.conversion.records import fields_of, is_record, tag_of
 from zyre.conversion.survey import survey
 from zyre.conversion.times import write_duration, write_moment
 
-__all__ = ["in_order", "make_plain", "to_plain"]
+__all__ = ["in_order", "make_plain", "simplifier_of", "to_plain"]
 
 _LEAVES: Final = frozenset((type(None), bool, int, float, str, bytes, complex))
 #: If the survey of a model's field finds one of these classes, pydantic's JSON would lose something, or have no
@@ -49,7 +49,7 @@ def make_plain(value: Any) -> Any:
     if type(value) in _LEAVES:
         return value
     try:
-        simplify = _simplifier_of(type(value))
+        simplify = simplifier_of(type(value))
         if simplify is None:
             return _parts_to_plain(value)
         simpler = simplify(value)
@@ -123,7 +123,7 @@ def _is_flat_bytes(view: memoryview) -> bool:
 
 
 @cached_by_type
-def _simplifier_of(kind: type) -> Callable[[Any], Any] | None:
+def simplifier_of(kind: type) -> Callable[[Any], Any] | None:
     """Return the function that replaces an object with a simpler one, such as a dataclass with a dict of its fields."""
     if issubclass(kind, Enum):
         return attrgetter("value")
