@@ -111,10 +111,11 @@ def _digest(data: bytes) -> str:
 
 
 class _ResultFile:
-    """The CSV file of a page. The file ``note`` has its path and the hash of its content, for the next run."""
+    """The CSV file of a page. The file ``note`` has its path, the hash of its content and its number of records, for
+    the next run. Records are lines, unless ``count`` is given."""
 
-    def __init__(self, note: Path, given: Path | None, default: Path) -> None:
-        self._note, self._wanted = note, given or default
+    def __init__(self, note: Path, given: Path | None, default: Path, count: Callable[[], int] | None = None) -> None:
+        self._note, self._wanted, self._count = note, given or default, count
         self._given = given and str(given.absolute())
         self._digest = ""
         self._earlier = b""
@@ -123,13 +124,13 @@ class _ResultFile:
 
     def resume(self, data: bytes, is_log: bool = False) -> None:
         """Continue the file of the last run, if that loses nothing. ``data``, the result that the page has restored,
-        must have at least as many lines, unless the file is a log. A file that a person has changed is left alone."""
+        must have at least as many records, unless the file is a log. A file that a person has changed is left alone."""
         loss, remedy = "the result continues in a new file", "Use the newer file"
         with suppress(OSError):
             if text := read_or_give_up(self._note, _NOTE_TITLE, loss=loss, remedy=remedy):
-                given, path, digests = json.loads(text)
+                given, path, digests, records = json.loads(text)
                 former = read_user_file(Path(path)) if given == self._given else b""
-                if _digest(former) in digests and (is_log or former.count(b"\r\n") <= data.count(b"\r\n")):
+                if _digest(former) in digests and (is_log or records <= self._records(data)):
                     self.path, self._digest = Path(path), _digest(former)
                     self._earlier = former if is_log else b""
 
@@ -143,21 +144,32 @@ class _ResultFile:
         # The note has both hashes, so it fits the file if the program is killed between the two writes. Without the
         # note, the next run only begins another file.
         with suppress(OSError):
-            write_checked(
-                self._note, _NOTE_TITLE, json.dumps([self._given, str(path.absolute()), [self._digest, digest]])
-            )
+            fields = [self._given, str(path.absolute()), [self._digest, digest], self._records(data)]
+            write_checked(self._note, _NOTE_TITLE, json.dumps(fields))
         replace_file(path, data)
         self.path, self._digest = path, digest
 
+    def _records(self, data: bytes) -> int:
+        return self._count() if self._count else data.count(b"\r\n")
+
 
 def save_results(
-    page: Page, given: Path | None, head: Sequence[str], rows: Callable[[], Rows], *, is_log: bool = False
+    page: Page,
+    given: Path | None,
+    head: Sequence[str],
+    rows: Callable[[], Rows],
+    *,
+    is_log: bool = False,
+    count: Callable[[], int] | None = None,
 ) -> Callable[[], Path | None]:
     """Keep a CSV file up to date with the result of ``rows()``, and print its path when the page ends.
 
     The file is created when the first row appears. If ``rows()`` has the rows of the last run already, that run's file
     is continued. With ``is_log``, ``rows()`` has only this run's rows, which follow those of earlier runs with the same
     link. No other file is ever replaced.
+
+    If rows can vanish without a loss, ``count`` must return the number of records from which they are made, such as
+    answers. The file is then continued unless that number has fallen.
 
     Returns a function that saves the result at once, and gives the file's path, or None while there is no file. Raises
     InvalidConfig.
@@ -169,7 +181,7 @@ def save_results(
         note = page.data / f"{digest_of(page.surroundings.key, page.group).hex()[:16]}.result"
     else:
         note = page.round_folder / RESULT_NOTE
-    file, guard = _ResultFile(note, given, default), threading.Lock()
+    file, guard = _ResultFile(note, given, default, count), threading.Lock()
     file.resume(as_csv([head, *rows()]), is_log)
     saved: Rows = []
 

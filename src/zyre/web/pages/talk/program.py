@@ -19,7 +19,7 @@ from zyre.support.plain_text import counted
 from zyre.web.digest import digest_of
 from zyre.web.pages.audience import count_audience
 from zyre.web.pages.ballots import Ballots
-from zyre.web.pages.questions import DEFAULT_SECONDS
+from zyre.web.pages.questions import DEFAULT_SECONDS, answers_name
 from zyre.web.pages.related_sites import RelatedSites
 from zyre.web.pages.results import Rows, save_results
 from zyre.web.pages.rounds import Round
@@ -58,7 +58,7 @@ def start(page: Page, path: Path | None = None, out: Path | None = None, is_fres
     page.every(_FILE_POLL_INTERVAL, talk.update)
     page.every(_PREFETCH_INTERVAL, talk.prepare)
     count_audience(page)
-    result = save_results(page, out, HEAD, talk.rows)
+    result = save_results(page, out, HEAD, talk.rows, count=talk.count_contributions)
     this_round.follow(talk.rows, talk.is_over, result)
 
 
@@ -212,6 +212,12 @@ class _Talk:
             if (source := (self._ballots.version, questions)) != self._rows_source:  # a hall has many thousand rows
                 self._rows, self._rows_source = rows_of_talk(questions, self._ballots, self._scores.players()), source
             return self._rows
+
+    def count_contributions(self) -> int:
+        """Return the number of the stored answers and of the room's questions. An edit of the slides can remove rows
+        from the result, but never lowers this number."""
+        ids = [*self._deck.written.by_id, *self._typed.by_id]
+        return sum(len(self._state.map(name)) for name in ("asked", *(answers_name({"id": one}) for one in ids)))
 
     def _announce(self) -> None:
         """Update the key ``version`` of the shared state if anything has changed. All pages then reload the slides."""
