@@ -113,3 +113,8 @@ def test_a_remote_control_turns_the_slides_and_reaches_the_buttons(talk, browser
     tv.until("!document.documentElement.matches('.zyre-pointing')")
     remote.press(tv, "Enter")
     is_at(tv, 5)
+    for number, back in enumerate(remote.BACK_OF_TVS, 6):
+        remote.press(tv, "ArrowDown")
+        tv.until("document.activeElement.matches('button')")
+        remote.press(tv, back, "ArrowRight")
+        is_at(tv, number)

@@ -10,8 +10,8 @@ const FORWARD = ["ArrowRight", "ArrowDown", "PageDown", " ", "Enter", "n", "N"];
 const BACKWARD = ["ArrowLeft", "ArrowUp", "PageUp", "Backspace", "p", "P"];
 /** A clicker or a remote control has no other key to start a film. */
 const STARTS_FILM = ["PageDown", " ", "Enter"];
-/** The key codes of Back on a remote control: Backspace, Escape, BrowserBack, and those of webOS and Tizen. */
-const BACK_CODES = [8, 27, 166, 461, 10009];
+/** The names that zyre-remote.js gives to the Back key of a remote control. */
+const BACK = ["Backspace", "Escape", "BrowserBack", "GoBack"];
 /** Milliseconds after which the digits of a slide's number are forgotten. */
 const NUMBER_TIMEOUT = 5000;
 
@@ -90,11 +90,11 @@ export function followKeys(show, state) {
     unblank();
   });
   addEventListener("keydown", (event) => {
-    const { key, keyCode, altKey, ctrlKey, metaKey } = event;
+    const { key, altKey, ctrlKey, metaKey } = event;
     if (!key || key === "Shift" || altKey || ctrlKey || metaKey || find("dialog[open]")) return;
     if (isRemote && !root.classList.contains("zyre-pointing")) leaveControls(); // they have faded
     if (key === "Tab") isRemote = false;
-    const endsRemote = isRemote && BACK_CODES.includes(keyCode);
+    const endsRemote = isRemote && BACK.includes(key);
     if (!endsRemote && (isForControls(event) || !steer(event, show))) return;
     event.preventDefault();
     leaveControls();
