@@ -11,6 +11,9 @@ is reserved by another     try the next name
 Only our own failed copy is ever replaced, or removed by rclone. A checked copy that has changed is kept, because we
 cannot tell damage from a user's edit or from another program's file.
 
+If an original has other content than its checked copy had, but still the same size and times, the original itself is
+damaged. It is not sent, and it counts as safe only while that copy is whole.
+
 If the target cannot store a character of a name, the copy has a code such as ``%3F`` in its place.
 """
 
@@ -80,10 +83,13 @@ class Batch:
         self._problems: dict[str, Problem] = {}
         self._unsent: dict[str, Copy] = {}
         self._chosen: set[str] = set()
+        self._damaged: dict[str, Copy] = {}
+        """The damaged originals, with the records of their copies."""
 
     def copy(self, files: Mapping[str, State]) -> dict[str, Problem]:
         """Copy ``files``, and return the problem of each file that failed. Errors of the whole target are raised."""
         wanted = self._read(files)
+        self._check_copies_of_damaged()
         self._find_names(wanted, first_attempt=0)
         if self._unsent:
             self._find_names({name: wanted[name] for name in self._give_way()}, first_attempt=1)
@@ -123,7 +129,27 @@ class Batch:
                     wanted[name] = Copy(state, digest, self._target.usable_name(name))
             except OSError as error:
                 self._problems[name] = Problem(f"The computer cannot read the file: {reason_of(error)}.")
-        return {name: copy for name, copy in wanted.items() if self._is_unchanged(name, copy.state)}
+        wanted = {name: copy for name, copy in wanted.items() if self._is_unchanged(name, copy.state)}
+        for name, copy in wanted.items():
+            known = self._ledger.copies.get(name)
+            if known and known.has_changed and known.state == copy.state and known.digest != copy.digest:
+                self._damaged[name] = known
+        return {name: copy for name, copy in wanted.items() if name not in self._damaged}
+
+    def _check_copies_of_damaged(self) -> None:
+        if not self._damaged:
+            return
+        stamps = self._target.stamps({copy.name for copy in self._damaged.values()})
+        digests = self._target.digests(stamps)
+        for name, copy in self._damaged.items():
+            if digests.get(copy.name) == copy.digest:
+                self._ledger.update({name: copy._replace(stamp=stamps[copy.name], is_checked=True, has_changed=False)})
+                _log.warning(
+                    "%s is damaged in the inbox; restore it from %s in %s", name, copy.name, self._target.label
+                )
+            else:
+                remedy = "Its copy is damaged or missing, too. Send the file again, or change its date to accept it."
+                self._problems[name] = Problem("The computer cannot read the file: it is damaged.", remedy)
 
     def _is_unchanged(self, name: str, state: State) -> bool:
         path = self._contents.folder / name
@@ -162,8 +188,8 @@ class Batch:
         known = self._ledger.copies.get(name)
         if known is None or (known.name, known.digest) != (copy.name, copy.digest):
             return False
-        # If another inbox has set our copy aside, both have had this name. We give way, or the two would take the name
-        # from each other for ever.
+        # If another inbox has set our copy aside, both have had this name. We give way, because otherwise each
+        # repair by one inbox would cause a repair by the other.
         return (known.is_checked or known.has_changed) and not self._target.stamps([_aside(copy.name, copy.digest)])
 
     def _set_aside(self, name: str, digest: str | None) -> None:

@@ -4,8 +4,8 @@ If a cloud limits the rate of requests, all copies pause with backoff, and the p
 single file fails, the others go on.
 
 The periodic check of existing copies is called a *survey*. It compares only the size and date of each copy, and also
-runs at the start. While the target is out of reach, verified copies still count as safe. A copy keeps the date that its
-file had when it was copied.
+runs at the start. When no file is waiting, the ``Scrub`` also compares the content of some copies. While the target is
+out of reach, verified copies still count as safe. A copy keeps the date that its file had when it was copied.
 
 Only the target of ``--to`` counts as a backup. Copies that ``zyre share`` makes on another computer are not "Safe".
 """
@@ -28,7 +28,9 @@ from zyre.support.plain_text import counted
 from zyre.web.pages.inbox.backup.batch import Batch, has_other_name
 from zyre.web.pages.inbox.backup.cable import Cable
 from zyre.web.pages.inbox.backup.destination import open_target
-from zyre.web.pages.inbox.backup.target import Interrupted, Problem, Throttled
+from zyre.web.pages.inbox.backup.ledger import Copy
+from zyre.web.pages.inbox.backup.scrub import Scrub
+from zyre.web.pages.inbox.backup.target import BATCH_BYTES, BATCH_FILES, Interrupted, Problem, Throttled
 from zyre.web.pages.inbox.contents import Contents
 
 __all__ = ["Copier"]
@@ -38,9 +40,6 @@ _POLL_INTERVAL: Final = 0.25
 #: A file is copied only after it has stayed unchanged for this many seconds, because clients set its date or rename it
 #: right after the upload.
 _QUIET_PERIOD: Final = 2.0
-#: Limits of a batch in files and in bytes. Phones see the progress only after each batch.
-_BATCH_FILES: Final = 200
-_BATCH_BYTES: Final = 256 << 20
 #: If a batch has at least this many files and all of them fail, we blame the target, and delay all other files, too.
 _MIN_OUTAGE_FAILURES: Final = 50
 #: The first retry delay in seconds. It doubles with each failure, up to the two limits below. The limit for a file is
@@ -100,6 +99,7 @@ class Copier:
         self._contents, self._report, self._cable, self._clock = contents, report, cable, clock
         self._settling, self._left_out = Settling(_QUIET_PERIOD), LeftOut("not copied yet")
         self._unsurveyed = LeftOut("earlier copies cannot be compared")
+        self._scrub = Scrub(contents, self.target, self.ledger, self._prepare)
         self._unsafe: dict[str, State] = {}
         self._unsafe_version = (-1, -1)
         self._surveyed = self._cable_seen = -math.inf
@@ -207,8 +207,10 @@ class Copier:
                 self._conclude(files, self._copy(files))
             finally:
                 self.version += 1
+        if is_scrubbing := not files and self._scrub.has_work(self._clock()):
+            self._doubt(self._scrub.read_batch(), f"damaged in {self.target.label}")
         self.outage = None
-        return bool(files)
+        return bool(files) or is_scrubbing
 
     def _prepare(self) -> None:
         self.target.prepare(self._forget_copies)
@@ -239,6 +241,10 @@ class Copier:
             self._unsurveyed.add(self.target.label, _as_problem(error).cause)
             doubted = {}
         self._surveyed, self._survey_seconds, self._is_watched = self._clock(), self._clock() - began, False
+        self._doubt(doubted, f"missing in {self.target.label}, or with another size or date")
+
+    def _doubt(self, doubted: Mapping[str, Copy], reason: str) -> None:
+        """Stop calling these files safe, so that a later batch verifies or repairs their copies."""
         if doubted:
             try:
                 self.ledger.update(
@@ -249,8 +255,7 @@ class Copier:
             # If the whole folder is missing, this raises, so that the user gets that one error instead of the warning
             # below.
             self._prepare()
-            files = counted(len(doubted), "file")
-            _log.warning("checking %s again: missing in %s, or with another size or date", files, self.target.label)
+            _log.warning("checking %s again: %s", counted(len(doubted), "file"), reason)
 
     def _next_batch(self) -> dict[str, State]:
         if (version := (self._contents.version, self.version)) != self._unsafe_version:
@@ -263,8 +268,8 @@ class Copier:
         # Files that have failed before are retried only when no other file is waiting.
         names = [name for name in settled if name not in self.failures]
         names = names or [name for name in settled if self.failures[name].due <= now]
-        batch, bytes_left = dict[str, State](), _BATCH_BYTES
-        for name in names[:_BATCH_FILES]:
+        batch, bytes_left = dict[str, State](), BATCH_BYTES
+        for name in names[:BATCH_FILES]:
             bytes_left -= self._unsafe[name][0]
             if batch and bytes_left < 0:
                 break

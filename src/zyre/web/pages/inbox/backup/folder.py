@@ -17,6 +17,7 @@ from zyre.support.disk.file_attributes import move_file
 from zyre.support.disk.holes import SparseFile
 from zyre.support.disk.modes import file_mode, folder_modes, make_folders, mode_of, prepare_copy
 from zyre.support.disk.syncing import publish, sync, sync_folder
+from zyre.support.disk.user_files import open_user_file
 from zyre.support.folders.changes import state_of
 from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.names import OWN
@@ -98,7 +99,13 @@ class FolderTarget:
 
     def _digest(self, path: Path) -> str:
         try:
-            return digest_of(path, self._proceed) if self._is_copy(path) else ""
+            if not self._is_copy(path):
+                return ""
+            if hasattr(os, "posix_fadvise"):
+                # Drop the file from the page cache, so that we read the disk.
+                with open_user_file(path) as file:
+                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            return digest_of(path, self._proceed)
         except OSError as error:
             if error.errno != errno.EIO:
                 raise
@@ -166,9 +173,6 @@ class FolderTarget:
                         fcntl.fcntl(file, fcntl.F_NOCACHE, 1)
                 file.writelines(blocks_of(upload.source, self._proceed))
                 sync(file.fileno())
-                if hasattr(os, "posix_fadvise"):
-                    # Drop the file from the page cache, so that the verification reads the disk.
-                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
             with suppress(OSError):  # some network drives keep no dates
                 date = upload.source.stat().st_mtime
                 os.utime(draft, (date, date))

@@ -4,6 +4,7 @@ is sent twice."""
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import count
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -33,6 +34,8 @@ class Copy(NamedTuple):
     is_checked: bool = False
     has_changed: bool = False
     """Whether the copy was checked once, but has changed or vanished since."""
+    serial: int = 0
+    """``Ledger.update`` numbers the records of checked copies, so the copy that was read longest ago has the lowest."""
 
 
 class Ledger:
@@ -52,6 +55,7 @@ class Ledger:
             for name, (state, digest, there, stamp, *flags) in records.items():
                 self.copies[name] = Copy(tuple(state), digest, there, stamp and tuple(stamp), *flags)
                 self._sheet_of[name] = number
+        self._serials = count(1 + max((copy.serial for copy in self.copies.values()), default=0))
 
     def is_safe(self, name: str, state: State) -> bool:
         """Whether a file in this state has a checked copy."""
@@ -64,7 +68,7 @@ class Ledger:
             if copy is None:
                 self.copies.pop(name, None)
             else:
-                self.copies[name] = copy
+                self.copies[name] = copy._replace(serial=next(self._serials)) if copy.is_checked else copy
         for number in {self._sheet_for(name) for name in changes}:
             records = {name: self.copies[name] for name in self._sheets[number] if name in self.copies}
             write_records(self._path(number), _TITLE, records)

@@ -14,6 +14,8 @@ if TYPE_CHECKING:
 from zyre.support.disk.user_files import open_user_file
 
 __all__ = [
+    "BATCH_BYTES",
+    "BATCH_FILES",
     "UNREADABLE",
     "Interrupted",
     "Problem",
@@ -33,6 +35,9 @@ __all__ = [
 #: Files are read in blocks of this many bytes. After each block, we check whether the work must stop.
 _BLOCK_BYTES: Final = 1 << 20
 
+#: Limits of a batch in files and in bytes. Phones see the progress only after each batch.
+BATCH_FILES: Final = 200
+BATCH_BYTES: Final = 256 << 20
 #: The digest of a copy that no program can read, such as an encrypted one that was cut off.
 UNREADABLE: Final = ""
 #: The size of a copy (-1 if the server reports none) and its modification time. If a copy's stamp changes, we verify
