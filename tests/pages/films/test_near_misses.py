@@ -13,6 +13,22 @@ from zyre.web.pages.films.webvtt import as_webvtt, lines_left_out
 SRT = "1\n00:00:01,000 --> 00:00:03,000\nOne\n\n2\n{}\nTwo\n\n3\n00:00:07,000 --> 00:00:09,000\nThree\n"
 WEBVTT = "WEBVTT\n\n00:01.000 --> 00:03.000\nOne\n\n{}\nTwo\n\n00:07.000 --> 00:09.000\nThree\n"
 ASS = "[Events]\nDialogue: 0,0:00:01.00,0:00:03.00,D,,0,0,0,,One\n\n\n\n{},D,,0,0,0,,Two\n"
+SAMI = """<SAMI><!--
+<SYNC Start=x> -->
+<BODY>
+<SYNC Start=1000><P Class=EN>One
+<SYNC Start=3000><P Class=EN>&nbsp;
+<SYNC {}><P Class=EN>Two
+<SYNC Start=6000><P Class=EN>&nbsp;
+<SYNC Start=7000><P Class=EN>Three
+<SYNC Start=9000><P Class=EN>&nbsp;
+"""
+TTML = """<tt xmlns="http://www.w3.org/ns/ttml">
+<body>
+<div>
+<p begin="1s"
+   end="3s">One</p>
+<p {}>Two</p></div></body></tt>"""
 ONE, TWO, THREE = ("01.000", "03.000", "One"), ("04.000", "06.000", "Two"), ("07.000", "09.000", "Three")
 READABLE = [
     "00: 00: 04,000 -> 00: 00: 06,000",
@@ -68,6 +84,27 @@ def test_formats_with_one_cue_in_a_line(kind):
     file, readable, unreadable = LINES[kind]
     assert read(file.format(readable)) == ([ONE, TWO], "")
     assert read(file.format(unreadable)) == ([ONE], "6")
+
+
+def test_the_times_of_sami():
+    for start in ("Start=4000", 'start = " 4000 "', "Start=4000ms End=6000", "Start=4,000", "Start='0:00:04.0'"):
+        assert read(SAMI.format(start)) == ([ONE, TWO, THREE], ""), start
+    for start in ("Start=4O00", "Start=", "Strat=4000", "", "Start=400", "Start=40000"):
+        assert read(SAMI.format(start)) == ([ONE, THREE], "6"), start
+    both = ("03.000", "06.000", "Two")
+    assert read(SAMI.format("Start=3000").replace("&nbsp;", "")) == ([ONE, both, THREE], "")
+
+
+def test_the_second_language_of_sami_may_follow_the_first():
+    text = SAMI.format("Start=4000") + "<SYNC Start=2000><P Class=DE>Eins<SYNC Start=x><P Class=DE>Zwei"
+    assert read(text) == ([ONE, TWO, THREE], "")
+
+
+def test_the_times_of_ttml():
+    for times in ('begin="4s" dur="2s"', 'begin="00:00:04,000" end="0: 00: 06"', 'end="180f" begin="120f"'):
+        assert read(TTML.format(times)) == ([ONE, TWO], ""), times
+    for times in ('begin="4s"', 'begin="O4s" end="6s"', 'begin="6s" end="4s"', ""):
+        assert read(TTML.format(times)) == ([ONE], "6"), times
 
 
 def test_the_layout_of_a_file_may_be_wrong():

@@ -12,7 +12,7 @@ import unicodedata
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-__all__ = ["Cue", "Repaired", "has_cue", "read_cues", "repair_lines", "timestamp"]
+__all__ = ["Cue", "Repaired", "has_cue", "read_cues", "read_time", "repair_lines", "timestamp"]
 
 _TIME: Final = r"-?\d+ *[:;.] *\d+(?: *[:;.,] *\d+){0,2}(?: \d{3}\b)?"
 _ARROW: Final = r"(?:[-=_] *)*(?:> *)+"
@@ -88,6 +88,11 @@ def _milliseconds(time: str) -> int | None:
     return 0 if time.startswith("-") else ms if ms < _MAX_MS else None
 
 
+def read_time(text: str) -> int | None:
+    """Return the milliseconds of a time such as 0:01:02.5, or None if it cannot be read."""
+    return _milliseconds(plain) if re.fullmatch(_TIME, plain := _plain(text)) else None
+
+
 def _times_in(plain: str, starts_cue: bool) -> re.Match[str] | None:
     """Match a line with times. Unless it ``starts_cue``, a line such as "10:30 - 11:00" is text."""
     if not (found := _TIMES.fullmatch(plain)):
@@ -151,11 +156,9 @@ def read_cues(text: str) -> Repaired[list[Cue]]:
 
 
 def repair_lines(text: str, kind: str) -> Repaired[str]:
-    """Rewrite the times of a format with one cue in each line as its parser expects them. Other formats stay as they
-    are. ``kind`` is the format's name in pysubs2."""
+    """Rewrite the times of a format with one cue in each line as its parser expects them. ``kind`` is the format's
+    name in pysubs2."""
     kind = "ass" if kind == "ssa" else kind
-    if kind not in _LINE_FORMATS:
-        return Repaired(text, [])
     needs_times, times = (re.compile(pattern, re.IGNORECASE) for pattern in _LINE_FORMATS[kind])
     lines, left_out = [], []
     for number, line in enumerate(map(str.lstrip, text.split("\n")), 1):
@@ -175,8 +178,8 @@ def _line_start(found: re.Match[str], kind: str) -> str:
         if end and int(end) < int(start):
             return ""
         return f"{{{start}}}{{{end}}}" if kind == "microdvd" else f"[{start}][{end}]"
-    texts = [_plain(found[name]) for name in ("start", "end") if name in found.re.groupindex]
-    values = [ms for text in texts if re.fullmatch(_TIME, text) and (ms := _milliseconds(text)) is not None]
+    texts = [found[name] for name in ("start", "end") if name in found.re.groupindex]
+    values = [ms for text in texts if (ms := read_time(text)) is not None]
     if len(values) < len(texts) or values[-1] < values[0]:
         return ""
     if kind == "tmp":

@@ -22,6 +22,7 @@ from zyre.web.files.media.encodings import decode_any, encodings_of
 from zyre.web.files.media.place_removal.text import has_coordinates
 from zyre.web.files.media.reading import Unreadable
 from zyre.web.pages.films.cue_times import Cue, has_cue, read_cues, repair_lines, timestamp
+from zyre.web.pages.films.tag_times import repair_sami, repair_ttml
 
 if TYPE_CHECKING:
     from pysubs2 import SSAEvent, SSAFile
@@ -57,6 +58,7 @@ _FORMATS: Final = {
     "srt": r"\d:\d\d?:\d\d?([,.:]\d+)?( *-+> *|,)\d+:\d|^\d\d:\d\d[,.]\d+ *-->",
     "tmp": r"^\d\d?:\d\d:\d\d[:=]",
 }
+_TAG_FORMATS: Final = {"sami": repair_sami, "ttml": repair_ttml}
 #: The markup for colours, fonts and voices, which we remove. Any other words in angle brackets are kept as text.
 _DECORATION: Final = re.compile(r"</?(font|span|c|v|p|lang|ruby|rt)([ .][^<>]*)?>|\{[a-z]:[^{}]*\}", re.IGNORECASE)
 #: The formats in which words in braces are comments. In all other formats, such words are text, and we must escape the
@@ -106,7 +108,7 @@ def as_webvtt(data: bytes, language: str = "", frame_rate: float = 0.0) -> str:
         cues, left_out = read_cues(text)
         result = _plain_webvtt(text, cues) if kind == "vtt" else _converted(_plain_srt(cues), kind, frame_rate)
     else:
-        text, left_out = repair_lines(text, kind)
+        text, left_out = _TAG_FORMATS[kind](text) if kind in _TAG_FORMATS else repair_lines(text, kind)
         result = _converted(text, kind, frame_rate)
     if "-->" not in result:
         raise Unreadable("it has no line with times and a text")
@@ -168,8 +170,7 @@ def _parse(text: str, kind: str, frame_rate: float) -> SSAFile:
         # Try without the film's frame rate first, because a rate in the file's first line takes precedence.
         with suppress(UnknownFPSError):
             return SSAFile.from_string(text, kind)
-    prepare = {"sami": _first_sami_language, "ttml": _ttml_in_seconds}.get(kind, str)
-    subtitles = SSAFile.from_string(prepare(text), kind, fps=frame_rate, keep_unknown_html_tags=True)
+    subtitles = SSAFile.from_string(text, kind, fps=frame_rate, keep_unknown_html_tags=True)
     if kind in ("sami", "tmp"):
         # In these formats, a line stays on screen until the next one. pysubs2 instead guesses a short duration from the
         # length of the text, so we extend it.
@@ -200,25 +201,6 @@ def _plain_srt(cues: list[Cue]) -> str:
     # If the last subtitle ends with a number, pysubs2 would take that for the number of a further cue. So append a
     # placeholder number.
     return f"{text}0"
-
-
-def _first_sami_language(text: str) -> str:
-    """Keep only the first language of a SAMI file. Otherwise, all its languages would be shown at the same time."""
-    start = r"""<p\s+class\s*=\s*["']?"""
-    first = re.search(rf"(?i){start}(\w+)", text)
-    return re.sub(rf"(?is){start}(?!{first[1]}\b)\w.*?(?=<p\s|</?sync|\Z)", "", text) if first else text
-
-
-def _ttml_in_seconds(text: str) -> str:
-    """Rewrite the parts of TTML that pysubs2 does not understand: times in ticks or frames, the attribute ``dur``, the
-    namespace of DFXP, and habits from HTML."""
-    rates = {name: int(value) for name, value in re.findall(r'(tick|frame)Rate="(\d+)"', text)}
-    per_second = {"t": rates.get("tick", 1), "f": rates.get("frame", 30)}
-    text = re.sub(r'="(\d+)([tf])"', lambda at: f'="{int(at[1]) / per_second[at[2]]:.3f}s"', text)
-    text = re.sub(r'(="\d+:\d\d:\d\d):(\d+)"', lambda at: f'{at[1]}.{1000 * int(at[2]) // per_second["f"]:03}"', text)
-    text = re.sub(r"&(?!#?\w+;)", "&amp;", text).replace("&nbsp;", " ").replace("<br>", "<br/>")
-    text = re.sub(r"""\sdur=(?=["'])""", " duration=", text)
-    return re.sub(r"2006/\d\d/ttaf1", "ns/ttml", text)
 
 
 def _cue(event: SSAEvent, subtitles: SSAFile) -> str:
