@@ -20,6 +20,12 @@ def test_episodes_are_counted_apart():
     ]
 
 
+def test_each_pattern_of_the_page_is_read():
+    episodes = ["Otter_S01_E01.mkv", "My Otter.s1e2 Dam.mkv", "Staffel_3/a.mp4", "Otter (2019)/Ép/Épisode.12.mp4"]
+    films = ["Otter S01E01/Making of.mp4", "Season 1/Extras/a.mp4", "Saga_Ep_1_1999.mp4", "Folge 1/a.mp4", "Wall-E.mp4"]
+    assert list(filter(is_episode, episodes + films)) == episodes
+
+
 @pytest.mark.slow
 def test_the_page_counts_as_the_program_does(web, browser, tmp_path):
     for name in (names := FILMS + EPISODES):

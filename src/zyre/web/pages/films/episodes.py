@@ -1,34 +1,36 @@
-"""Counts films and episodes for the home page and the terminal. ``isOfSeries`` in titles.js has the same rules."""
+"""Counts films and episodes for the home page and the terminal.
+
+The patterns for episodes stand only in titles.js, and we read them from there. The page cannot ask us instead, because
+it also shows kept films while the computer is away.
+"""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from functools import lru_cache
-from pathlib import PurePosixPath
+from functools import cache, lru_cache
+from pathlib import Path
 from typing import Final
 
 from zyre.support.plain_text import counted
 
 __all__ = ["count_text", "is_episode"]
 
-_WITH_SEASON: Final = re.compile(r"(?:^|[ (\[-])(?:S\d{1,2} ?E\d{1,3}(?:-?E\d{1,3})?|\d{1,2}x\d\d)(?![a-z\d])", re.I)
-_NUMBERED: Final = re.compile(
-    r"(?:^|[ (\[-])(?:episode|episodio|episódio|épisode|folge|ep|e) ?\d{1,4}(?![a-z\d])", re.I
-)
-_SEASON: Final = re.compile(r"(?:season|series|staffel|saison|temporada|s)[ ._]?\d+", re.I)
-_YEAR: Final = re.compile(r"\b(?:19|20)\d\d\b")
 #: Number of names for which the answer is cached, because the home page asks every second.
 _MAX_CACHED_NAMES: Final = 1 << 16
+
+
+@cache
+def _series_patterns() -> list[re.Pattern[str]]:
+    script = Path(__file__).with_name("titles.js").read_text(encoding="utf-8")
+    table = script.partition("const SERIES = {")[2].partition("\n};")[0]
+    return [re.compile(source, re.IGNORECASE) for source in re.findall(r" /(?!\*)(.+)/i,\n", f"{table}\n")]
 
 
 @lru_cache(_MAX_CACHED_NAMES)
 def is_episode(name: str) -> bool:
     """Whether the film with this path is part of a series."""
-    path = PurePosixPath(name)
-    words = re.sub(r"[._]", " ", path.stem)
-    is_numbered = _NUMBERED.search(words) and not _YEAR.search(words)
-    return bool(_WITH_SEASON.search(words) or _SEASON.fullmatch(path.parent.name) or is_numbered)
+    return any(pattern.search(name) for pattern in _series_patterns())
 
 
 def count_text(names: Sequence[str]) -> str:

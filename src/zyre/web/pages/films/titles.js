@@ -12,15 +12,20 @@ const TECHNICAL = new RegExp(
 );
 /** Words before the technical ones that belong to a title unless they are in capitals. */
 const EDITION = /( (PROPER|REPACK|[Ii]NTERNAL|LIMITED|COMPLETE|MULT[Ii]|GERMAN|FRENCH|(German )?DL|WEB|AMZN|NF))+$/;
-const EPISODE = /(?:^|[ ([-])(?:S(\d{1,2}) ?E(\d{1,3})(?:-?E(\d{1,3}))?|(\d{1,2})x(\d\d))(?![a-z\d])[)\]]?/i;
+/** A film is part of a series if its path matches one of these. episodes.py reads this table, so use only syntax that
+ * Python knows, too. */
+const SERIES = {
+  episode: /(?:^|[ ._/([-])(?:S(\d{1,2})[ ._]?E(\d{1,3})(?:-?E(\d{1,3}))?|(\d{1,2})x(\d\d))(?![a-z\d]|.*\/)[)\]]?/i,
+  inSeason: /(?:^|\/)(?:season|series|staffel|saison|temporada|s)[ ._]?(\d+)\/[^/]*$/i,
+  // A title with a year, such as "Saga Episode 1 (1999)", is a film of its own.
+  numbered:
+    /(?:^|\/)(?!(?:.*[^a-z\d])?(?:19|20)\d\d(?![a-z\d]))(?:[^/]*[ ._([-])?(?:[eé]pisode|epis[oó]dio|folge|ep|e)[ ._]?\d{1,4}(?![a-z\d])[^/]*$/i,
+};
 /** The name that a phone or camera gives: VID_20260712_153012, PXL_20260712_153012345, VID-20260712-WA0003. */
 const RECORDING =
   /^(?:[A-Z]{2,5}[_-])?((?:19|20)\d\d)(0[1-9]|1[0-2])([0-3]\d)[_-](?:([0-2]\d)([0-5]\d)(\d\d)\d*|WA(\d+))(?:\.[LT]S)?$/;
 const WHATSAPP = /^WhatsApp Video (\d{4})-(0[1-9]|1[0-2])-(\d\d) \S+ (\d\d)\.(\d\d)\.(\d\d)$/;
 const MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
-const SEASON = /^(season|series|staffel|saison|temporada|s)[ ._]?(\d+)$/i;
-/** An episode without a season. episodes.py counts episodes by the same rules. */
-const NUMBERED = /(?:^|[ ([-])(?:episode|episodio|episódio|épisode|folge|ep|e) ?\d{1,4}(?![a-z\d])/i;
 export const PART = /\b(?:cd|dvd|dis[ck]|part|pt) ?(\d)\b/i;
 /** The words by which the versions of one film differ. */
 const VERSION =
@@ -83,8 +88,8 @@ export function cleanTitle(name) {
   const words = withSpaces(name.replace(marks, "").trim());
   const end = words.search(TECHNICAL);
   const text = end < 0 ? trimmed(words) : trimmed(words.slice(0, end)).replace(EDITION, "");
-  const lateNumber = EPISODE.test(text) ? "" : (EPISODE.exec(words)?.[0] ?? ""); // as in "Pippi 720p S01E02"
-  const episode = EPISODE.exec(text + lateNumber);
+  const lateNumber = SERIES.episode.test(text) ? "" : (SERIES.episode.exec(words)?.[0] ?? ""); // as in "Pippi 720p S01E02"
+  const episode = SERIES.episode.exec(text + lateNumber);
   if (episode) return episodeTitle(text + lateNumber, episode);
   // In "Summer 2019 at the sea 4K", the words behind the year matter.
   const endsWithYear = /\d{4}[)\]]?$/.test(text);
@@ -154,8 +159,8 @@ function toldApart(title, paths) {
 
 /** @param {string} path */
 function ownTitle(path) {
-  const season = path.endsWith("/") && SEASON.exec(nameOf(path));
-  return season && season[2].length < 3 ? t("season", { number: Number(season[2]) }) : cleanTitle(stemOf(path));
+  const season = path.endsWith("/") && SERIES.inSeason.exec(path);
+  return season && season[1].length < 3 ? t("season", { number: Number(season[1]) }) : cleanTitle(stemOf(path));
 }
 
 /** Returns the title of a film or folder within its folder. @param {string} path */
@@ -178,15 +183,11 @@ export function namesakesOf(path) {
 }
 
 /** @param {string} path */
-export const isEpisode = (path) => EPISODE.test(withSpaces(stemOf(path)));
+export const isEpisode = (path) => SERIES.episode.test(stemOf(path));
+/** @param {string} folder */
+export const isSeason = (folder) => SERIES.inSeason.test(folder);
 /** @param {string} path */
-export const isSeason = (path) => SEASON.test(nameOf(path));
-/** Whether a film is part of a series. A title with a year, such as "Saga Episode 1 (1999)", is a film of its own.
- * @param {string} path */
-export function isOfSeries(path) {
-  const name = withSpaces(stemOf(path));
-  return isEpisode(path) || isSeason(folderOf(path)) || (NUMBERED.test(name) && !/\b(19|20)\d\d\b/.test(name));
-}
+export const isOfSeries = (path) => Object.values(SERIES).some((pattern) => pattern.test(path));
 /** @param {string} path */
 export const hasYear = (path) => YEAR.test(titleOf(path));
 
