@@ -67,6 +67,22 @@ def test_turns_rights_and_the_trash_survive_a_crash_and_no_tap_hits_another_song
     ben.until(f"{TITLES} === 'CY' && votes.innerText === '0 of 2 votes'")
 
 
+def test_a_double_tap_passes_neither_into_nor_out_of_the_list_of_removed_songs(web, browser, tmp_path):
+    mia = browser.open(web("music", "--silent").url)
+    mia.choose(*songs(tmp_path, "ABC", 600))
+    mia.tap("Remove C")
+    mia.until("!document.querySelector('.toast, .gone')")
+    mia.tap("Removed and skipped songs")
+    mia.until("removed.open")
+    mia.run("window.taps = 0, document.addEventListener('click', () => taps++)")
+    double_tap(mia, "#close-removed", "!removed.open")
+    assert mia.run("taps") == 1
+    with in_one_moment(mia):
+        tap_at(mia, place_of(mia, "#show-removed"))
+        tap_at(mia, place_of(mia, "#removed li button"))
+    assert mia.run("taps") == 2
+
+
 def test_a_reloaded_tv_plays_on_or_asks_for_one_key_and_ok_never_ends_the_sound(web, browser, tmp_path):
     url = web("music", "--silent").url
     tv = open_on_tv(browser, url)

@@ -7,6 +7,8 @@ import { actsOn, trying, write } from "./zyre-kit.js";
 
 /** @type {HTMLDialogElement} */
 const dialog = find("#removed");
+/** Counts how often the dialog was opened, so that its buttons settle each time. */
+let openings = 0;
 
 /** @param {Party} party @param {Song} song */
 function makeRow(party, { id, title }) {
@@ -29,7 +31,7 @@ export function draw(party) {
       const [button] = row.getElementsByTagName("button");
       write(row.querySelector(".soft"), party.addedBy(song));
       button.ariaLabel = t("put-song-back", { title: song.title });
-      actsOn(button, `${song.id} ${songs.indexOf(song)} of ${songs.length}`);
+      actsOn(button, `${openings} ${song.id} ${songs.indexOf(song)} of ${songs.length}`);
     },
   );
 }
@@ -37,8 +39,10 @@ export function draw(party) {
 /** @param {Party} party */
 export function open(party) {
   find("#removed ul").scrollTop = 0;
+  openings++;
   if (!dialog.open) dialog.showModal();
   draw(party);
 }
 
+actsOn(find("#close-removed"), ""); // a double tap on it must not reach the queue behind the dialog
 find("#close-removed").onclick = () => dialog.close();

@@ -4,7 +4,7 @@ import { code, find, make, t } from "./page.js";
 import { asRead, showUntilBack, turnWithArrows } from "./viewer.js";
 import { Awake } from "./zyre-awake.js";
 import { wasClicked } from "./zyre-keys.js";
-import { isStage, onSwipe, write } from "./zyre-kit.js";
+import { actsOn, isStage, onSwipe, write } from "./zyre-kit.js";
 import { previewOf } from "./zyre-previews.js";
 
 /** @typedef {import("./zyre-previews.js").Photo} Photo */
@@ -73,6 +73,7 @@ export class SlideShow {
     find("#pause").onclick = () => this.#pause(!this.#isPaused);
     find("#slide-before").onclick = () => this.#turn(-1);
     find("#slide-after").onclick = () => this.#turn(1);
+    actsOn(find("#show-close"), "");
     find("#show-close").onclick = () => this.#dialog.close();
     turnWithArrows(this.#dialog, this.#slides, (step) => this.#turn(step));
     onSwipe(this.#slides, (/** @type {number} */ step) => this.#turn(asRead(step)));

@@ -99,6 +99,7 @@ export class Viewer {
     this.#view.addEventListener("keydown", (event) => event.key === "Enter" && this.#toggleFilm(event));
     turnWithArrows(this.#dialog, this.#view, (step) => this.#turn(step));
     onSwipe(this.#view, (/** @type {number} */ step) => this.#turn(asRead(step)));
+    actsOn(find("#close"), ""); // a double tap on it must not reach the hearts behind the dialog
     find("#close").onclick = () => this.#dialog.close();
     find("#before").onclick = () => this.#turn(-1);
     find("#after").onclick = () => this.#turn(1);
