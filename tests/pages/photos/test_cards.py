@@ -24,6 +24,8 @@ from zyre.web.pages.photos.looks import Damage, read_look
         ("a.heic a.AAE a.xmp", ""),
         ("a.jpg a.jpg.xmp", "a.psd a.xmp"),
         ("a.png", "a.jpg a.nef a.xmp a.nef.xmp"),
+        ("a.HIF a.CR3", ""),
+        ("a.dng a.nef a.xmp a.nef.xmp", "a.psd"),
         ("a.mov", "a.dng a.xmp"),
     ],
 )
@@ -71,16 +73,18 @@ def test_a_picture_that_is_only_too_large_stays_on_the_wall(tmp_path):
 def test_guests_get_the_pictures_of_a_card_and_nothing_else(web, guest, browser, home, tmp_path):
     card, shown = home, ["DCIM/100CANON/IMG_1.JPG", "DCIM/101CANON/IMG_1.JPG"]
     private = [".hidden/a.jpg", "PRIVATE/M4ROOT/THMBNL/a.JPG", "Zyre/Inbox/Ben/a.jpg", "DCIM/notes.txt"]
-    private += ["DCIM/100CANON/IMG_1.CR2", "DCIM/100CANON/IMG_1.xmp", "DCIM/100CANON/IMG_2.CR2"]
+    private += ["DCIM/100CANON/IMG_1.CR2", "DCIM/100CANON/IMG_1.xmp"]
     for name in (*shown, *private):
         photo(card / name, (60, 40), format="JPEG")
     (card / "outside").symlink_to(photo(tmp_path / "elsewhere" / "a.jpg").parent)
     (card / "alias").symlink_to(card / ".hidden")
+    (card / "DCIM/100CANON/IMG_2.CR2").write_bytes(b"II*\0 without a preview")
     (card / "text.jpg").write_text("text")
     (card / "cut.jpg").write_bytes(BAD["cut.jpg"][0])
     mia = guest((host := web("photos", card)).url)
     assert {mia.file(name).status_code for name in (*private, "outside/a.jpg", "alias/a.jpg")} == {404}
-    assert set(zipfile.ZipFile(io.BytesIO(mia.post("all").content)).namelist()) == {*shown, "text.jpg", "cut.jpg"}
+    unseen = {"text.jpg", "cut.jpg", "DCIM/100CANON/IMG_2.CR2"}
+    assert set(zipfile.ZipFile(io.BytesIO(mia.post("all").content)).namelist()) == {*shown, *unseen}
     phone = browser.open(host.url)
     phone.until("count.textContent === '2 pictures' && document.querySelectorAll('#wall li').length === 2")
     shows(phone, *reversed(shown))

@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+from tests.pages import taps
 from tests.pages.content import photo
 from tests.pages.host import at
 from tests.pages.remote import press
@@ -130,10 +131,10 @@ def test_twins_are_removed_and_restored_singly_after_a_crash(web, guest, tmp_pat
 def test_a_guest_keeps_the_right_to_its_own_pictures_across_a_crash(web, guest, tmp_path):
     (left := tmp_path / ".zyre-removed" / "7" / "old.jpg").parent.mkdir(parents=True)
     left.write_text("old")
-    (tmp_path / "a.CR2").write_text("the host's")
     mia = guest((first := web("photos", tmp_path)).url, secret=MIA)
     for name in ("b.jpg", "c.jpg", "a.jpg"):
         mia.upload(name, name.encode())
+    (tmp_path / "a.CR2").write_text("the host's")
     crash(first)
     seen = key_of(tmp_path, "b.jpg")
     (tmp_path / "b.jpg").write_text("other")
@@ -163,6 +164,17 @@ def test_the_review_changes_only_the_version_that_the_guest_sees(web, guest, tmp
     for call, fields in {"turn": {}, "revert": {}, "delete": {}, "rate": {"stars": 1}}.items():
         assert "just changed" in mia.post(call, **subject, **fields).text
     assert contents(tmp_path) == {"a.jpg": other}
+
+
+@pytest.mark.slow
+def test_a_double_tap_on_close_does_not_reach_the_wall(web, browser, tmp_path):
+    photo(tmp_path / "a.jpg", (60, 40))
+    phone = browser.open(web("photos", tmp_path, "--hearts").url)
+    taps.tap_at(phone, taps.place_of(phone, "#wall .open"))
+    phone.until("viewer.open")
+    phone.run("window.taps = 0, document.addEventListener('click', () => taps++)")
+    taps.double_tap(phone, "#close", "!viewer.open")
+    assert phone.run("taps") == 1
 
 
 @pytest.mark.slow

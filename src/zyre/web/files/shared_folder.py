@@ -52,6 +52,7 @@ from zyre.web.files.media.file_answer import FileAnswer
 from zyre.web.files.media.place_removal.any_file import SIDECAR, SIDECARS, Withheld, WithoutPlace, remove_place
 from zyre.web.files.private_files import has_private_name
 from zyre.web.files.shared_listing import OTHER_KIND, Listing, Sharing, is_among
+from zyre.web.files.twins import has_lone_raw, is_raw, is_twin
 from zyre.web.http.refusals import refused
 from zyre.web.limits import WebLimits
 
@@ -210,7 +211,13 @@ class SharedFolder:
             return None
         # A link to another subfolder would be a second name for its files, even if that subfolder is hidden.
         is_linked = any((self.folder / one).is_symlink() for one in path.relative_to(self.folder).parents[:-1])
-        return None if is_linked or is_among(path, self.hidden) else path
+        return None if is_linked or is_among(path, self.hidden) or self._is_raw_twin(path) else path
+
+    def _is_raw_twin(self, path: Path) -> bool:
+        try:
+            return self._rules.shows_lone_raws and is_raw(path.name) and is_twin(path)
+        except OSError:
+            return True
 
     # -- from the page ---------------------------------------------------------------------------------------------
 
@@ -281,7 +288,7 @@ class SharedFolder:
         async with self._naming:  # without hard links, two uploads that finish together could take the same name
             may_repeat = self._rules.keeps_one_copy or "repeated" in query
             copy = await asyncio.to_thread(self._drop_if_there, self._partial / id, path) if may_repeat else ""
-            name = copy or os.path.basename(await asyncio.to_thread(take_name, str(self._partial / id), str(path)))
+            name = copy or await asyncio.to_thread(self._take_name, self._partial / id, path)
             self._done[id] = name
         self._writers.pop(id, None)
         if len(self._done) > _MAX_REMEMBERED_UPLOADS:
@@ -291,6 +298,12 @@ class SharedFolder:
             await asyncio.to_thread(self.before_answer)
             self.on_upload()
         return name
+
+    def _take_name(self, upload: Path, path: Path) -> str:
+        """Give an upload a free name. It avoids the stem of a lone raw file, which would then count as its twin."""
+        names = numbered(str(path))
+        wanted = next(name for name in names if not (self._rules.shows_lone_raws and has_lone_raw(Path(name))))
+        return os.path.basename(take_name(str(upload), wanted))
 
     def _prepare(self, path: Path, name: str, modified: str) -> None:
         if self._rules.cleans_upload(name):

@@ -17,6 +17,7 @@ from zyre.support.folders.walk import Walk
 from zyre.web.files.media.endings import RAWS
 from zyre.web.files.media.place_removal.any_file import SIDECAR, SIDECARS
 from zyre.web.files.private_files import has_private_name
+from zyre.web.files.twins import is_raw, twins_among
 
 __all__ = ["LINE_BREAK", "OTHER_KIND", "PRIVATE", "Listing", "Sharing", "is_among"]
 
@@ -45,6 +46,8 @@ class Sharing:
     """Tells by the path of a subfolder whether pages must not see it in spite of ``is_deep``."""
     endings: tuple[str, ...] = ()
     """If given, pages see only files with these endings, in small letters."""
+    shows_lone_raws: bool = False
+    """Whether pages also see raw files that have no picture with their stem. They cannot upload any."""
     companions: tuple[str, ...] = ()
     """Endings of files that only the page's program reads, such as subtitles. They are not reported as left out."""
     has_uploads: bool = True
@@ -69,10 +72,14 @@ class Sharing:
         return self.hides_place_of(name) and not self.stores_place
 
     def shows(self, name: str) -> bool:
-        """Whether pages may read the file with this name."""
+        """Whether pages may read the file with this name. For a raw file, the caller must also check for a twin."""
         folder = name.rpartition("/")[0]
         is_in_reach = not folder or (self.is_deep and not self.skips(folder))
-        return self.shows_kind_of(name) and not _is_private(name) and is_in_reach
+        return (
+            (self.shows_kind_of(name) or (self.shows_lone_raws and is_raw(name)))
+            and not _is_private(name)
+            and is_in_reach
+        )
 
     def shows_kind_of(self, name: str) -> bool:
         """Whether pages see files with the ending of this name."""
@@ -117,6 +124,9 @@ class Listing:
             elif stat.S_ISREG(about.st_mode):
                 more = {} if sharing is None else {"changed": about.st_ctime}
                 self.files.append({"name": name, "size": about.st_size, "time": about.st_mtime, **more})
+        if self._rules.shows_lone_raws and any(is_raw(file["name"]) for file in self.files):
+            twins = twins_among(file["name"] for file in self.files)
+            self.files = [file for file in self.files if file["name"] not in twins]
         self.files.sort(key=lambda file: (file["time"], file["name"]))
         if OTHER_KIND in self.left_out.values():
             self._shorten()

@@ -11,6 +11,7 @@ from zyre.files.trash.batches import TrashedFile
 from zyre.web.files.media.previews import Previews
 from zyre.web.files.media.reading import Unreadable
 from zyre.web.files.shared_listing import Sharing
+from zyre.web.files.twins import twins_among
 from zyre.web.site.page import Caller, Refusal
 from zyre.web.site.page_trash import PageTrash, Removal
 
@@ -31,7 +32,8 @@ class RemovedPhotos:
     def _photo_in(self, removal: Removal, guest: Caller) -> TrashedFile | None:
         if not guest.is_host and removal.owner != self._owner_of(guest):
             return None
-        return next((file for file in removal.files if self._sharing.shows(file.path)), None)
+        twins = twins_among(file.path for file in removal.files)
+        return next((file for file in removal.files if self._sharing.shows(file.path) and file.path not in twins), None)
 
     def removed(self, guest: Caller) -> list[dict[str, object]]:
         """Return the photos that a guest may restore, the latest first."""

@@ -2,9 +2,11 @@
 
 from typing import Final
 
-__all__ = ["FILMS", "PICTURES", "RAWS"]
+__all__ = ["FILMS", "PICTURES", "RARE_PICTURES", "RAWS"]
 
 PICTURES: Final = (".jpg", ".jpeg", ".png", ".gif", ".webp", ".avif", ".heic", ".heif", ".tif", ".tiff", ".bmp")
+#: JPEG and HEIF files with rare endings. Only the photo wall shows them.
+RARE_PICTURES: Final = (".jfif", ".jpe", ".mpo", ".hif")
 RAWS: Final = (
     *(".dng", ".cr2", ".cr3", ".crw", ".nef", ".nrw", ".arw", ".sr2", ".srf", ".orf", ".ori", ".raf", ".rw2", ".rwl"),
     *(".pef", ".srw", ".x3f", ".3fr", ".iiq", ".gpr", ".mrw", ".raw"),

@@ -16,6 +16,8 @@ from PIL.JpegImagePlugin import JpegImageFile
 
 from zyre.process.thread_warnings import without_warnings
 from zyre.support.installation import missing_module
+from zyre.web.files.media.endings import RAWS
+from zyre.web.files.media.raw_files import exif_of_raw, find_preview
 from zyre.web.files.media.reading import Unreadable
 from zyre.web.files.media.segments import jpeg_segments
 
@@ -40,15 +42,29 @@ _MAX_HEADER_BYTES: Final = 64 << 20
 _SEQUENTIAL_FRAMES: Final = (b"\xc0", b"\xc1")
 
 
-def open_picture(source: BinaryIO) -> Image.Image:
-    """Open a picture. Raises one of ``UNREADABLE``, or Unreadable if the package for its format is missing."""
+def open_picture(source: BinaryIO, ending: str = "") -> Image.Image:
+    """Open a picture. With the ``ending`` of a raw file, open the JPEG that is embedded in it. Raises one of
+    ``UNREADABLE``, or Unreadable if the package for its format is missing."""
     with without_warnings():  # Pillow warns about pictures above 90 megapixels, and about damaged metadata
+        if ending.lower() in RAWS and (start := find_preview(source)) is not None:
+            return _open_preview(source, start)
         try:
             return Image.open(source, formats=_FORMATS)
         except UnidentifiedImageError:
             if not _HEIF.match(_start_of(source)):
                 raise
             return _open_heif(source)
+
+
+def _open_preview(raw: BinaryIO, start: int) -> Image.Image:
+    exif = exif_of_raw(raw)
+    raw.seek(start)
+    picture = JpegImageFile(raw)
+    picture.tile = [tile._replace(offset=start) for tile in picture.tile]
+    if exif:
+        picture.info["exif"] = exif
+        picture.getexif().load(exif)  # Pillow may have cached the JPEG's own data
+    return picture
 
 
 def _start_of(source: BinaryIO) -> bytes:

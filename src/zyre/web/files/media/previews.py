@@ -47,12 +47,12 @@ _FULL_SCREEN_PIXELS: Final = 1920
 #: Size of the cache in bytes above which the oldest pictures are deleted at the start. It holds about 10,000 tiles.
 _MAX_CACHE_BYTES: Final = 512 << 20
 #: Part of each cache key. Raise it when a change to the code gives the same file a different preview.
-_CACHE_VERSION: Final = 5
+_CACHE_VERSION: Final = 6
 
 
 def taken_at(path: Path) -> datetime:
     """Return the local time at which a photo was taken, or else the time of its file. Raises OSError."""
-    with suppress(Unreadable, *UNREADABLE), open_user_file(path) as file, open_picture(file) as picture:
+    with suppress(Unreadable, *UNREADABLE), open_user_file(path) as file, open_picture(file, path.suffix) as picture:
         return datetime.strptime(str(picture.getexif().get_ifd(0x8769).get(0x9003))[:19], "%Y:%m:%d %H:%M:%S")
     seconds = min(max(0.0, path.stat().st_mtime), 2**32)  # a damaged disk can have any year
     return local_time(seconds).replace(tzinfo=None)
@@ -82,9 +82,8 @@ class Previews:
         with self._slots:
             with suppress(OSError):  # another thread may have made it while we waited
                 return cached.read_bytes()
-            picture = (_frame if (ending or path.suffix).lower() in FILMS else shrink)(
-                path, _FULL_SCREEN_PIXELS if is_large else _THUMBNAIL_PIXELS
-            )
+            size = _FULL_SCREEN_PIXELS if is_large else _THUMBNAIL_PIXELS
+            picture = _frame(path, size) if (ending or path.suffix).lower() in FILMS else shrink(path, size, ending)
             if picture:
                 with suppress(OSError):  # the disk is full
                     (draft := cached.with_suffix(f".{threading.get_ident()}")).write_bytes(picture)

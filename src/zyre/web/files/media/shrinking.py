@@ -42,11 +42,12 @@ _CAUSES: Final = {
 }
 
 
-def shrink(source: Path | io.BytesIO, size: int) -> bytes:
-    """Return a picture as an upright JPEG without metadata, with at most ``size`` pixels on a side. Raises
-    Unreadable."""
+def shrink(source: Path | io.BytesIO, size: int, ending: str = "") -> bytes:
+    """Return a picture as an upright JPEG without metadata, with at most ``size`` pixels on a side. ``ending`` is for a
+    file that has lost its own. Raises Unreadable."""
+    ending = ending or (source.suffix if isinstance(source, Path) else "")
     try:
-        with _opened(source) as file, _open_reduced(file, size) as picture:
+        with _opened(source) as file, _open_reduced(file, size, ending) as picture:
             return _small_jpeg(picture, file, size)
     except Image.DecompressionBombError, MemoryError:
         raise Unreadable("it is too large, so save it with fewer pixels") from None
@@ -65,10 +66,10 @@ def _opened(source: Path | io.BytesIO) -> AbstractContextManager[BinaryIO]:
     return open_user_file(source) if isinstance(source, Path) else nullcontext(source)
 
 
-def _open_reduced(file: BinaryIO, size: int) -> Image.Image:
+def _open_reduced(file: BinaryIO, size: int, ending: str) -> Image.Image:
     """Like ``open_picture``, but also for a JPEG above Pillow's limit, if it need not be decoded in its full size."""
     try:
-        picture = open_picture(file)
+        picture = open_picture(file, ending)
     except Image.DecompressionBombError:
         picture = open_huge_jpeg(file)
         if picture.info.get("progressive") or not _reduce(picture, size):

@@ -16,7 +16,7 @@ from typing import BinaryIO, Final, NamedTuple
 from zyre.process.thread_warnings import without_warnings
 from zyre.support.disk.user_files import open_user_file
 from zyre.support.system.dates import local_time, utc_time
-from zyre.web.files.media.endings import PICTURES
+from zyre.web.files.media.endings import FILMS
 from zyre.web.files.media.place_removal.matroska import MATROSKA
 from zyre.web.files.media.reading import Unreadable
 from zyre.web.files.media.tiff import EXIF
@@ -68,7 +68,7 @@ def read_capture_time(path: Path, modified: float) -> CaptureTime | None:
     """Return the time in a file's metadata, or else in its name. ``modified`` is the file's modification time."""
     named = _time_in_name(path.name)
     with suppress(OSError, OverflowError), open_user_file(path) as file:
-        if found := _of_picture(file) if path.suffix.lower() in PICTURES else _of_film(file):
+        if found := _of_film(file) if path.suffix.lower() in FILMS else _of_picture(file, path.suffix):
             return _with_zone_of_name(found, named)
     return named or _day_in_name(path.name, modified)
 
@@ -81,7 +81,7 @@ def _parse(text: str) -> CaptureTime | None:
     return None
 
 
-def _of_picture(file: BinaryIO) -> CaptureTime | None:
+def _of_picture(file: BinaryIO, ending: str) -> CaptureTime | None:
     try:
         from PIL import Image
 
@@ -90,7 +90,7 @@ def _of_picture(file: BinaryIO) -> CaptureTime | None:
         return None
     with suppress(Unreadable, *UNREADABLE), without_warnings():
         try:
-            picture = open_picture(file)
+            picture = open_picture(file, ending)
         except Image.DecompressionBombError:
             picture = open_huge_jpeg(file)
         with picture:

@@ -80,13 +80,13 @@ def read_look(path: Path) -> Look | Damage:
 
 def _ratio_of_picture(path: Path) -> float:
     with suppress(*UNREADABLE), open_user_file(path) as file:
-        return _ratio_in_header(file)
+        return _ratio_in_header(file, path.suffix)
     # Make a small picture, to learn the cause, or the shape of a huge JPEG or a rare TIFF.
     return _ratio_in_header(io.BytesIO(shrink(path, _TRIAL_PIXELS)))
 
 
-def _ratio_in_header(file: BinaryIO) -> float:
-    with open_picture(file) as picture, without_warnings():
+def _ratio_in_header(file: BinaryIO, ending: str = "") -> float:
+    with open_picture(file, ending) as picture, without_warnings():
         from PIL import Image  # only now, because Pillow has no wheel for some computers
 
         width, height = picture.size

@@ -22,7 +22,8 @@ from zyre.support.folders.litter import remove_if_empty
 from zyre.support.folders.walk import files_in
 from zyre.support.plain_text import counted, safe
 from zyre.web.files.media.archive import archive
-from zyre.web.files.media.previews import FILMS, PICTURES, Previews
+from zyre.web.files.media.endings import FILMS, PICTURES, RARE_PICTURES
+from zyre.web.files.media.previews import Previews
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.files.twins import files_of
 from zyre.web.pages.films.conversion import format_of, serve_streams
@@ -43,8 +44,6 @@ from zyre.web.site.page_trash import new_ticket
 
 __all__ = ["start"]
 
-#: The wall also shows JPEG and HEIF files with rare endings.
-_ENDINGS: Final = (*PICTURES, ".jfif", ".jpe", ".mpo", ".hif", *FILMS)
 #: Folders in which cameras and programs keep thumbnails, or pictures that their users have hidden or deleted.
 _INTERNAL_FOLDERS: Final = re.compile(
     r"THMBNL|AVCHDTN|@eaDir|@Recycle|\#recycle|\#snapshot|__MACOSX|.*\.(photoslibrary|lrdata|lrlibrary)", re.IGNORECASE
@@ -77,7 +76,8 @@ def start(
     sharing = Sharing(
         is_deep=True,
         skips=_skipped_folders(folder, inbox or home_folder("Inbox")),
-        endings=_ENDINGS,
+        endings=(*PICTURES, *RARE_PICTURES, *FILMS),
+        shows_lone_raws=True,
         hides_place=True,
         keeps_one_copy=True,
         may_be_locked=not hearts,
