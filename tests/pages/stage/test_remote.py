@@ -90,6 +90,8 @@ def test_back_closes_a_dialog_before_it_goes_up_and_the_focus_survives(shelf):
         assert after(tv, "t4", "Enter") == "yes"
         press(tv, key)
         tv.until("document.activeElement.id === 't4' && !window.wentUp")
+    tv.run("t4.dispatchEvent(new KeyboardEvent('keydown', { key: 'GoBack', repeat: true, bubbles: true }))")
+    assert not tv.run("Boolean(window.wentUp)")
     tv.run("t4.remove()")
     tv.until("document.activeElement.id === 't5'")
     press(tv, "Back of webOS")

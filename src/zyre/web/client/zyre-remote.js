@@ -211,10 +211,11 @@ function activate(isHeld) {
   return true;
 }
 
-/** @param {string} key */
-function goBack(key) {
+/** @param {string} key @param {boolean} isHeld see `activate` */
+function goBack(key, isHeld) {
   const isTyping = focused()?.matches(":read-write");
   if (key === "Backspace" && isTyping) return false;
+  if (isHeld) return true; // or a long press would close the dialog, then the film, then the page
   const dialog = openDialog();
   if (dialog) {
     if (key === "Escape") return false; // the browser closes it
@@ -236,7 +237,7 @@ export function handleKey({ key, repeat, altKey, ctrlKey, metaKey, shiftKey, isC
   if (altKey || ctrlKey || metaKey || shiftKey || isComposing) return false;
   if (key.startsWith("Arrow")) return move(key);
   if (key === "Enter") return activate(repeat);
-  return ["Escape", "Backspace", "BrowserBack", "GoBack"].includes(key) && goBack(key);
+  return ["Escape", "Backspace", "BrowserBack", "GoBack"].includes(key) && goBack(key, repeat);
 }
 
 /** Gives a key its standard name before the page sees it. @param {KeyboardEvent} event */
