@@ -4,6 +4,7 @@ import json
 import shutil
 from hashlib import blake2b
 from pathlib import Path
+from unittest.mock import ANY
 
 import pytest
 
@@ -53,11 +54,12 @@ def test_a_home_page_has_its_links_guests_accounts_and_notes(copy_sample, home, 
     notes.unlink()  # the stored document alone must have the text
     for path in list(home.glob(".zyre-pages/*/zyre-data/notes.page/*")):  # named after the place of the notes
         path.rename(path.with_stem(blake2b(ascii(notes.resolve()).encode(), digest_size=6).hexdigest()))
-    for _ in range(2):  # the second start reads the migrated files
-        host = web(*HOME_PAGE)
-        assert [key_of(host.url), key_of(host.host_url)] == expected["keys"]
+    for options in (), ("--review", home / "before"), ():  # the later starts read the migrated files
+        host = web(*HOME_PAGE, *options)
+        assert ([key_of(host.url), key_of(host.host_url)] == expected["keys"]) == (not options)
         assert guest(host.url, "door", secret=GUESTS["door"]).call("about")["own"] == expected["entry"]
-        assert guest(host.url, "inbox", secret=GUESTS["inbox"]).call("account") == expected["account"]
+        account = guest(host.url, "inbox", secret=GUESTS["inbox"]).call("account", name="Another folder")
+        assert account == expected["account"] | ({"password": ANY} if options else {})
         assert guest(host.url, "notes").call("sync", base="", text="")["edits"] == [[0, 0, expected["notes"]]]
         assert "damaged" not in host.stop()
 
@@ -96,6 +98,7 @@ def test_a_wall_has_its_hearts_and_knows_the_guest_of_each_picture(copy_sample, 
     mia.call("restore", ticket=mia.call("remove", name="my photo.jpg"))
     host.stop()
     assert Path(host.record("saved")["path"]).read_text("utf-8-sig").splitlines()[1:] == ["my photo.jpg,1"]
+    guest(web("--only", "photos,map").url, "photos", secret=GUESTS["door"]).call("remove", name="my photo.jpg")
 
 
 def test_a_camera_has_its_secret(copy_sample, web):

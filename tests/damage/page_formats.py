@@ -13,11 +13,11 @@ EARLIER_HOUSEHOLD = Path(__file__).parents[1] / "compatibility/samples/0dfd30be/
 
 
 @contextmanager
-def open_page(name, folder):
+def open_page(name, folder, key="key", is_direct=True):
     from zyre.web.site.page import Page, Surroundings
 
     with lone_node() as node:
-        yield Page(name, folder, Surroundings(node, folder, "key", lambda *_, **fields: None, True, True))
+        yield Page(name, folder, Surroundings(node, folder, key, lambda *_, **fields: None, is_direct, True))
 
 
 def guests():
@@ -151,6 +151,16 @@ def door(folder, new_guests=list):
         return program.guests
 
 
+def door_link(folder, key="second"):
+    from zyre.web.pages.door.list_file import list_file
+
+    with open_page("door", folder, key, is_direct=False) as page:
+        path = list_file(page, "door")
+    if key == "first":
+        path.touch()
+    return {"list": path.name} if path.exists() else {}
+
+
 def internet_door(folder, new_guests=list):
     from zyre.web.pages.door.guests import GuestList, Terms
 
@@ -232,6 +242,7 @@ FORMATS = [
     ReadyPage(partial(subtitle_owners, films=12), subtitle_owners, ("*.owners",), touched(35), part="films"),
     ReadyPage(partial(inbox, new_guests=guests), inbox, ("inbox.page/accounts.secret",), touched(100), part="inbox"),
     ReadyPage(partial(door, new_guests=guests), door, ("door.page/*.door",), touched(100), part="door"),
+    ReadyPage(partial(door_link, key="first"), door_link, ("door.page/last.link",), part="door_link"),
     ReadyPage(partial(internet_door, new_guests=guests), internet_door, ("*.guests",), touched(100), part="internet"),
     ReadyPage(partial(inbox_copies, new=12), inbox_copies, ("*.copies",), touched(100), part="copies"),
     ReadyPage(partial(inbox_drive, is_new=True), inbox_drive, ("last.drive",), part="drive"),

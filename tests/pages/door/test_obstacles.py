@@ -26,7 +26,7 @@ def firewall(rules, user="return", hook="forward"):
 def test_settings_that_keep_guests_from_the_internet_are_found(hotel):
     def found():
         with inside(hotel.router):
-            return " ".join(find_obstacle("wlan0", "10.42.1.1") or ())
+            return found.for_host if (found := find_obstacle("wlan0", "10.42.1.1")) else ""
 
     assert not found()
     hotel.forward(False)

@@ -56,7 +56,7 @@ ADDED = {
 }
 #: Options that are meant to name other data, or to begin without it.
 CHOOSING = {"--fresh", "folder --store", "chat --group", "photos --group"}
-#: The data of these pages is in the folder of their link, which only their paths and ``--internet`` choose.
+#: Only their paths and ``--internet`` choose the data of these pages when they are served alone.
 OF_THE_LINK = {
     "door": {"--internet", "--time", "--devices", "--reach", "--run", "--places", "--out"},
     "camera": {"--format"},
@@ -132,6 +132,60 @@ def test_no_option_hides_stored_data(web, guest, name):
     added = [word for pair in ADDED[name].items() for word in pair if word is not None]
     second = web(*added, *arguments) if name == "home" else web(*arguments, *added)
     assert [page for page in pages if "milk" not in stored(guest(second.url, page))] == []
+
+
+def test_an_option_keeps_the_guests_of_door_and_inbox_and_a_new_link_ends_their_logins(web, guest):
+    def start(*options):
+        host = web("--only", "door,inbox,notes", *options)
+        return host, guest(host.url, "door", secret=MIA), guest(host.url, "inbox", secret=MIA)
+
+    def works(account):
+        login = account["user"], account["password"]
+        return inbox.http.request("PROPFIND", f"{inbox.base}dav/", auth=login).status_code == 207
+
+    first, door, inbox = start()
+    entry, old = door.call("enter", name="Mia"), inbox.call("account", name="Holiday")
+    first.kill()
+
+    second, door, inbox = start("--notes", "notes.md")
+    new = inbox.call("account")
+    assert (door.call("about")["own"], new["folder"]) == (entry, "Holiday")
+    assert (opens(at(second, first.url)), works(old), works(new)) == (False, False, True)
+    second.kill()
+
+    third, door, inbox = start()
+    assert (door.call("about")["own"], works(old), works(new)) == (entry, True, False)
+    third.kill()
+
+    for options in ("--notes", "notes.md", "--new-link"), ():
+        host, door, inbox = start(*options)
+        assert (door.call("about")["own"], inbox.call("account")["folder"]) == (None, "Holiday")
+        assert (works(old), works(new)) == (False, False)
+        host.kill()
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    ("usual", "once"), [((), ("--for", 600)), (("--key", "printed code"), ())], ids=["--for", "without --key"]
+)
+def test_the_passwords_of_an_inbox_return_with_their_link(web, guest, usual, once):
+    def password(*options):
+        found = guest((host := web("inbox", *options)).url, secret=MIA).call("account")["password"]
+        host.stop()
+        return found
+
+    first = password(*usual)
+    assert password(*once) != first
+    assert password(*usual) == first
+
+
+@pytest.mark.full
+def test_a_timed_link_leaves_the_guests_of_a_door_as_they_are(web, guest):
+    for options, names in ((), []), (("--for", 600), []), ((), ["Mia"]):
+        door = guest((host := web("--only", "door,map", *options)).host_url, "door")
+        assert [one["name"] for one in door.call("about")["guests"]] == names
+        door.call("enter", name="Ben" if options else "Mia")
+        host.kill()
 
 
 @pytest.mark.full

@@ -44,10 +44,12 @@ _HEAD_BYTES: Final = 4096
 _log = logging.getLogger("zyre")
 
 
-def private_group(node: Node, group: str, folder: Path, is_new: bool, taken: Container[str]) -> str:
+def private_group(
+    node: Node, group: str, folder: Path, is_new: bool, taken: Container[str], former_data: Path | None = None
+) -> str:
     """Return the private group for the page that has the usual group ``group`` and keeps its own files in ``folder``.
     ``is_new`` tells that this start has created the folder. ``taken`` are the private groups of the site's other pages.
-    Raises OSError."""
+    ``former_data`` is the parent that ``folder`` had before version 2.0. Raises OSError."""
     logs = runtime_of(node).host.beside_store(".eventlogs")
     owner = lasting_host_id() if logs is None else ""
     record = folder.with_suffix(".private")
@@ -57,7 +59,8 @@ def private_group(node: Node, group: str, folder: Path, is_new: bool, taken: Con
     written = {} if is_new and not text else _last_writes(group, folder.parent, logs)
     written = {tag: time for tag, time in written.items() if f"{group} {tag}" not in taken}
     # Try both names: they differ on a Mac, where the stored data of version 0.3 is named after the first one.
-    by_host = [_tag_of(computer, folder) for computer in (socket.gethostname(), lasting_host_id())]
+    former_folder = (former_data or folder.parent) / folder.name
+    by_host = [_tag_of(computer, former_folder) for computer in (socket.gethostname(), lasting_host_id())]
 
     if own := [tag for tag in by_host if tag in written]:
         tag = own[0]  # this data was stored under the present host name

@@ -64,10 +64,16 @@ class Refusal(Exception):
 
 class Obstacle(NamedTuple):
     """The reason why a page cannot work. ``sentence`` is short and shown to everyone; ``remedy`` tells the host what to
-    do."""
+    do. If the page still works for its guests, set ``is_hint``, and the home page doesn't list it as "Not ready"."""
 
     sentence: str
     remedy: str = ""
+    is_hint: bool = False
+
+    @property
+    def for_host(self) -> str:
+        """The sentence and the remedy."""
+        return f"{self.sentence} {self.remedy}".rstrip()
 
 
 class Caller(NamedTuple):
@@ -101,11 +107,14 @@ class Surroundings(NamedTuple):
     ended_keys: frozenset[str] = frozenset()
     """The keys of the site's links that have expired or were replaced, in the form of ``plain_key``."""
     is_link_new: bool = False
-    """Whether the host has asked for a new link. The page's data may come from the link of another site."""
+    """Whether the host has asked for a new link, or has changed ``--key``. This also ends the data that the page has
+    from the links of other sites."""
     is_timed: bool = False
     """Whether the link was made only for the time of ``--for``."""
     end_link_at: Callable[[float | None], None] = lambda until: None
     """Sets the time after which a restart makes a new link, if the link belongs to one vote or talk. None is never."""
+    former_data: Path | None = None
+    """The folder that was ``data`` before version 2.0. The groups of old private pages are derived from its path."""
 
     def has_ended(self, key: str) -> bool:
         """Whether a link has ended. What its guests have written must then not be shown to those of the next link."""
@@ -201,7 +210,9 @@ class Page:
         """Keep this page on this computer: no other one takes it over, and the links of others do not open it. The page
         gets a group of its own, so call this before the first use of ``state``."""
         folder = self.data
-        self.group = private_group(self.node, self.group, folder, self._is_data_new, self.rules.private)
+        self.group = private_group(
+            self.node, self.group, folder, self._is_data_new, self.rules.private, self.surroundings.former_data
+        )
         self.rules.private.add(self.group)
         keep_from_other_sites(self.node, self.group)
 

@@ -15,7 +15,7 @@ from zyre.web.files.single_page import group_of
 from zyre.web.site.app import PAGES
 from zyre.web.site.page import Page, Surroundings
 
-__all__ = ["MissingPackage", "first_file", "own_page", "ready_page", "start_program"]
+__all__ = ["MissingPackage", "first_file", "name_and_group", "own_page", "ready_page", "start_program"]
 
 _PROGRAM: Final = "program.py"
 #: Names that the home page needs for itself.
@@ -38,11 +38,17 @@ def own_page(path: Path, surroundings: Surroundings) -> Page:
     source = path.resolve()
     if not (source / "index.html").is_file() and not (source.is_file() and source.suffix.lower() in PAGE_TYPES):
         raise InvalidConfig(f"{str(path)!r} is neither a folder with an index.html, nor a file with the ending .html")
-    named = source if source.is_file() else source.with_name(f"{source.name}.html")
-    name = re.sub(r"[^\w-]+", "-", group_of(named).lower())
-    page = Page(f"my-{name}" if name in _RESERVED else name, source, surroundings)
-    page.group = group_of(named)
+    name, group = name_and_group(source)
+    page = Page(name, source, surroundings)
+    page.group = group
     return page
+
+
+def name_and_group(source: Path) -> tuple[str, str]:
+    """Return the name of the user's page at a resolved path, and the group that it has before its program starts."""
+    group = group_of(source if source.is_file() else source.with_name(f"{source.name}.html"))
+    name = re.sub(r"[^\w-]+", "-", group.lower())
+    return f"my-{name}" if name in _RESERVED else name, group
 
 
 def start_program(page: Page, **options: Any) -> None:

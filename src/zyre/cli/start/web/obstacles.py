@@ -31,5 +31,5 @@ class ObstacleReport:
         for page, before in self._reported.items():
             obstacle = self._reported[page] = page.obstacle()
             if obstacle is not None and obstacle != before:
-                words = f"{page.name}: {obstacle.sentence} {obstacle.remedy}".rstrip()
+                words = f"{page.name}: {obstacle.for_host}"
                 self._screen.result("obstacle", words, page=page.name, text=obstacle.sentence, remedy=obstacle.remedy)

@@ -6,24 +6,22 @@ option for one page would hide the data of all others.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any, Final
 
 from zyre.cli.start.web.data_folder import DATA, lock_folder
+from zyre.cli.start.web.earlier_data import move_own_pages, move_ready_page
 from zyre.errors import StoreError
 from zyre.web.digest import digest_of
 from zyre.web.pages.results import home_folder
-from zyre.web.stores.registry import state_file
 
 __all__ = ["UNSHOWN", "PageFolders", "node_store", "paths_of", "subject_of"]
 
 #: Options that name nothing that their page shows: the places of results and copies, and the inbox that a wall hides.
 #: Changing them gives the page neither a new link nor another folder.
 UNSHOWN: Final = ("out", "to", "cable", "inbox")
-#: Pages that store passwords or guests of one link. Their data stays in the folder that has the link.
-_OF_THE_LINK: Final = ("door", "inbox", "camera")
 
 
 def paths_of(options: Mapping[str, Any]) -> list[Path]:
@@ -44,45 +42,51 @@ def subject_of(name: str, options: Mapping[str, Any]) -> str:
 
 
 class PageFolders:
-    """Locks the data folders of a site's pages until ``stack`` ends. ``site`` is the site's own data folder, and
-    ``link`` names the purpose of its link. Unless ``is_stored``, all pages use ``site``.
+    """Locks the data folders of a site's pages until ``stack`` ends. ``site`` is the site's own data folder, ``link``
+    names the purpose of its link, and ``is_direct`` says that it has no home page. Unless ``is_stored``, all pages use
+    ``site``."""
 
-    Versions before 2.0 kept the data of all pages in ``site``. A page that finds its data there continues to use it.
-    """
-
-    def __init__(self, stack: ExitStack, site: Path, link: str, is_stored: bool) -> None:
-        self._stack, self._site, self._is_stored = stack, site, is_stored
+    def __init__(self, stack: ExitStack, site: Path, link: str, is_stored: bool, is_direct: bool) -> None:
+        self._stack, self._site, self._is_stored, self._is_direct = stack, site, is_stored, is_direct
         self._user = digest_of(site.parent.name, link).hex()
 
     def of_ready(self, name: str, options: Mapping[str, Any]) -> Path:
         """Return the folder of a ready page. Raises StoreError."""
-        earlier = self._site / f"{name}.page", state_file(self._site, options.get("group", name.upper()))
-        if name in _OF_THE_LINK or any(path.exists() for path in earlier):
+        # A camera stores only the secret of its link. A door without a home page has other guests than one behind it.
+        if not self._is_stored or name == "camera" or (name == "door" and self._is_direct):
             return self._site
         default = home_folder("Notes.md" if name == "notes" else name.title()).resolve()
         places = [str(path) for path in paths_of(options) if path != default]
         # The chat behind a home page has no option for its group, and other guests than 'zyre web chat'.
         group = options.get("group", "") if name == "chat" else ""
-        return self._lock(f"{name}-data", "\0".join([*places, group]))
+        with _as_store_error():
+            folder = self._lock(f"{name}-data", "\0".join([*places, group]))
+            return folder if move_ready_page(self._site, name, folder, self._is_direct) else self._site
 
-    def of_own(self, path: Path) -> Path:
-        """Return the folder of a user's page, which is also that of ``zyre web PATH``. Raises StoreError."""
-        if (self._site / "node.db").exists():
-            return self._site
-        return self._lock(path.resolve().stem, str(path.resolve()))
+    def of_own(self, paths: Sequence[Path]) -> list[Path]:
+        """Return the folder of each page of the user, which is also that of ``zyre web PATH``. Raises StoreError."""
+        if self._is_stored and paths:
+            with _as_store_error():
+                folders = {path: self._lock(path.resolve().stem, str(path.resolve())) for path in paths}
+                if move_own_pages(self._site, folders, self._is_direct):
+                    return [folders[path] for path in paths]
+        return [self._site] * len(paths)
 
     def _lock(self, name: str, content: str) -> Path:
-        if not self._is_stored:
-            return self._site
-        try:
-            (data := lock_folder(name, content, self._user, self._stack) / DATA).mkdir(exist_ok=True)
-        except OSError as error:
-            raise StoreError(f"the data of a page cannot be stored in {error.filename}: {error.strerror}") from None
+        (data := lock_folder(name, content, self._user, self._stack) / DATA).mkdir(exist_ok=True)
         return data
 
 
+@contextmanager
+def _as_store_error() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise StoreError(f"the data of a page cannot be stored in {error.filename}: {error.strerror}") from None
+
+
 def node_store(folders: Sequence[Path]) -> str | None:
-    """Return the store for a node that serves the user's pages with these data folders. A node keeps all event logs
-    beside one store, so a folder that has logs already is preferred."""
-    with_logs = [folder for folder in folders if any(folder.glob("node.db.eventlogs/*"))]
-    return str((with_logs or folders)[0] / "node.db") if folders else None
+    """Return the store for a node that serves the user's pages with these data folders. A node has only one store, so a
+    folder is preferred if the node's services have stored data there. The order of the pages doesn't matter."""
+    used = [folder for folder in folders if any(folder.glob("node.db.*/*"))]
+    return str(min(used or folders) / "node.db") if folders else None

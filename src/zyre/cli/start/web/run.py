@@ -128,7 +128,7 @@ def check_hotspot(screen: Screen, site: Site, wifi: Wifi | None, name: str) -> N
     from zyre.web.site.firewalls.advice import firewall_obstacle
 
     if found := firewall_obstacle(wifi.address, [site.port, *([site._setup.port] if site._setup else [])]):
-        screen.result("obstacle", " ".join(found), page=name, text=found.sentence, remedy=found.remedy)
+        screen.result("obstacle", found.for_host, page=name, text=found.sentence, remedy=found.remedy)
 
 
 def follow(
@@ -310,8 +310,8 @@ def run_pages(
         data = kept.data or Path(stack.enter_context(TemporaryDirectory(prefix="zyre-", dir=temporary_place())))
         data.mkdir(exist_ok=True)
         links, history = kept.links, _record_links(settings, kept)
-        key, folders = links.guest_key, PageFolders(stack, data, purpose.name, kept.data is not None)
-        own_folders = [(path, folders.of_own(path)) for path in own]
+        key, folders = links.guest_key, PageFolders(stack, data, purpose.name, kept.data is not None, is_direct)
+        own_folders = list(zip(own, folders.of_own(own), strict=True))
         wifi = stack.enter_context(settings.network(*interfaces))
         node = settings.node(name, (), node_store([folder for _, folder in own_folders]))
         announce_pages(node, ready)
@@ -330,8 +330,9 @@ def run_pages(
             former_key,
             kept.rounds,
             ended_keys=history.ended_keys - links.valid_keys,
-            is_link_new=settings.keep_link is False,
+            is_link_new=links.is_new,
             is_timed=links.is_timed,
+            former_data=data,
         )
         if name in _ONE_ROUND:
             surroundings = surroundings._replace(end_link_at=links.end_at)

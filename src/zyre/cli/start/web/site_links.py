@@ -88,6 +88,8 @@ class SiteLinks:
             # Use the last run's spelling of the key, because pages store their data under it.
             key = former if plain_key(former) == plain_key(key) else key
             is_new |= key != former
+        self.is_new = is_new
+        """Whether the host has asked for a new link, with ``--new-link`` or another key."""
         is_kept, is_plain = bool(keep_link) or key is not None, purpose == Purpose()
         self.is_timed = purpose.seconds is not None and not is_kept
         if is_new:

@@ -109,7 +109,7 @@ class _InternetDoor:
                 "device": device,
                 "terms": self._guests.terms._asdict(),
                 "shortUrl": self._gate.portal.url,
-                "obstacle": obstacle and (" ".join(obstacle) if caller.is_host else obstacle.sentence),
+                "obstacle": obstacle and (obstacle.for_host if caller.is_host else obstacle.sentence),
             }
 
     def enter(self, caller: Caller, name: str = "") -> dict[str, Any]:
@@ -245,7 +245,7 @@ class _InternetDoor:
         ports = [self._gate.portal.port, urlsplit(url).port or 443]
         if found := firewall_obstacle(self._gate.address, ports, with_internet=True):
             fields = {"page": self._page.name, "text": found.sentence, "remedy": found.remedy}
-            self._page.report("obstacle", " ".join(found), **fields)
+            self._page.report("obstacle", found.for_host, **fields)
 
     def keep_table(self) -> None:
         """Update the firewall for expired guests and new IP addresses, and restore our table if it was removed."""

@@ -15,7 +15,6 @@ from __future__ import annotations
 import logging
 import threading
 from datetime import datetime
-from hashlib import blake2b
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -23,6 +22,7 @@ from zyre.support.disk.checked_text import read_records, write_records
 from zyre.support.plain_text import counted
 from zyre.web.connection.guest_names import tidy_name
 from zyre.web.pages.door.command import obstacle_of, run_command
+from zyre.web.pages.door.list_file import list_file
 from zyre.web.pages.door.refusals import REFUSALS, chosen_by_host
 from zyre.web.pages.results import save_results
 from zyre.web.site.page import Caller, Obstacle, Page, Refusal
@@ -49,8 +49,8 @@ def start(
     """Start a door that admits at most ``places`` guests, and runs ``command`` once for each.
 
     If ``terms`` is given, the guests on ``interface`` get Internet access. Without ``command`` and ``terms``, the door
-    only keeps a list. The list belongs to the link, so a new link starts with an empty list. Raises OSError,
-    InvalidConfig, NetworkError.
+    only keeps a list. If the host replaces the link, the list starts empty. Raises OSError, InvalidConfig,
+    NetworkError.
     """
     page.keep_private()
     if terms is None:
@@ -59,13 +59,9 @@ def start(
         from zyre.web.pages.door.guests import GuestList
         from zyre.web.pages.door.internet import start_internet_door
 
-        guests = GuestList(_store(page, "guests"), terms, places)
+        guests = GuestList(list_file(page, "guests"), terms, places)
         arrivals = start_internet_door(page, interface, guests, command)
     save_results(page, out, _COLUMNS, arrivals.copy, is_log=True)
-
-
-def _store(page: Page, suffix: str) -> Path:
-    return page.data / f"{blake2b(ascii(page.surroundings.key).encode(), digest_size=6).hexdigest()}.{suffix}"
 
 
 def _start_plain_door(page: Page, command: str, places: int | None) -> list[list[str]]:
@@ -80,7 +76,7 @@ def _start_plain_door(page: Page, command: str, places: int | None) -> list[list
         page.obstacle = lambda: obstacle_of(command)
     else:
         remedy = "Add --internet or --run." if page.surroundings.is_direct else "Add --door COMMAND."
-        page.obstacle = lambda: Obstacle("It opens nothing, and only lists guests.", remedy)
+        page.obstacle = lambda: Obstacle("It opens nothing, and only lists guests.", remedy, is_hint=True)
     return door.arrivals
 
 
@@ -89,7 +85,7 @@ class _Door:
 
     def __init__(self, page: Page, command: str, places: int | None) -> None:
         self._page, self._command, self._places = page, command, places
-        self._path = _store(page, "door")
+        self._path = list_file(page, "door")
         self._lock = threading.Lock()
         """Protects the changes of the list."""
         self._entering = threading.Lock()

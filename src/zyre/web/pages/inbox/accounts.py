@@ -30,6 +30,10 @@ _PASSWORD_CHARS: Final = 12
 _MAX_ACCOUNTS: Final = 1000
 #: Maximum length of a folder's name in characters. A character takes up to 4 bytes, and file systems allow 255 bytes.
 _MAX_FOLDER_CHARS: Final = 60
+#: Number of other links for which an account keeps its passwords. Each run with ``--for`` can add one.
+_MAX_OTHER_LINKS: Final = 100
+
+type _Account = dict[str, Any]
 
 
 def folder_for(name: str) -> str:
@@ -38,8 +42,14 @@ def folder_for(name: str) -> str:
     return "" if is_system_file(folder) else folder
 
 
-def _new_password() -> dict[str, str]:
-    return {"password": new_key(_PASSWORD_CHARS)}
+def _for_link(account: _Account, key: str, is_link_new: bool) -> _Account:
+    """Return an account with its password for the link ``key``. The passwords for other links are kept in case these
+    links return, unless the host has asked for a new link."""
+    passwords = account.get("other links", {}) | {account["link"]: account["password"]}
+    password = passwords.pop(key, None) or new_key(_PASSWORD_CHARS)
+    others = {} if is_link_new else dict(list(passwords.items())[-_MAX_OTHER_LINKS:])
+    own = {field: value for field, value in account.items() if field != "other links"}
+    return own | {"password": password, "link": key} | ({"other links": others} if others else {})
 
 
 def require_host(guest: Caller) -> None:
@@ -51,9 +61,9 @@ def require_host(guest: Caller) -> None:
 class Accounts:
     """The WebDAV accounts of an inbox, keyed by the uuid of their guest.
 
-    Each account has a user name, a password, a folder, and the key of the link with which it was made. If the site
-    starts with another link, all accounts get new passwords, and keep their folders. If a guest is given another
-    folder, its former account stays under the key "UUID FOLDER".
+    Each account has a user name, a folder, and a password for each link with which the inbox has run. Only the
+    passwords for the present link are valid. If a guest is given another folder, its former account stays under the key
+    "UUID FOLDER".
     """
 
     def __init__(self, page: Page, folder: Path) -> None:
@@ -62,26 +72,21 @@ class Accounts:
         self._arrived: Counter[Path] = Counter()
         loss = "the passwords of the other accounts are no longer valid, but their files stay"
         remedy = "Their phones get new accounts on the page of the inbox"
-        self._accounts: dict[str, dict[str, str]] = read_records(self._path, _TITLE, loss=loss, remedy=remedy) or {}
+        self._accounts: dict[str, _Account] = read_records(self._path, _TITLE, loss=loss, remedy=remedy) or {}
         self._key, former = page.surroundings.key, page.surroundings.former_key
         # The accounts that version 0.3 has stored name no link.
         link = self._key if former is None else former
-        ended = {uuid for uuid, one in self._accounts.items() if one.get("link", link) != self._key}
-        if page.surroundings.is_link_new:  # the host's link is new, even if --key has kept that of the guests
-            ended.add(HOST)
-        renewed = {
-            uuid: one | {"link": self._key} | (_new_password() if uuid in ended else {})
-            for uuid, one in self._accounts.items()
-        }
+        is_new = page.surroundings.is_link_new
+        renewed = {uuid: _for_link({"link": link} | one, self._key, is_new) for uuid, one in self._accounts.items()}
         if renewed != self._accounts:
             self._store(renewed)
-        if HOST not in self._accounts:
+        if is_new or HOST not in self._accounts:  # the host's link is new, even if --key has kept that of the guests
             self._add(HOST, HOST, "")
 
     def _add(self, uuid: str, user: str, folder: str) -> None:
-        self._store({uuid: {"user": user, **_new_password(), "folder": folder, "link": self._key}})
+        self._store({uuid: {"user": user, "password": new_key(_PASSWORD_CHARS), "folder": folder, "link": self._key}})
 
-    def _store(self, changes: dict[str, dict[str, str]]) -> None:
+    def _store(self, changes: dict[str, _Account]) -> None:
         accounts = self._accounts | changes
         write_records(self._path, _TITLE, accounts)
         self._accounts = accounts
@@ -114,7 +119,7 @@ class Accounts:
             if (account := self._accounts[guest.uuid] | signs) != self._accounts[guest.uuid]:
                 self._store({guest.uuid: account})
 
-    def of_guests(self) -> list[dict[str, str]]:
+    def of_guests(self) -> list[_Account]:
         """Return the accounts of all guests."""
         return [one for uuid, one in self._accounts.items() if uuid != HOST]
 
