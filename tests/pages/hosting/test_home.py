@@ -18,8 +18,7 @@ from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from tests.web.http_client import LOCAL, unlock
 from zyre.cli import READY_PAGES, cli
-from zyre.web.pages.home.tiles import _HINTS_IF_ENCRYPTED, HEADINGS
-from zyre.web.site.app import PAGES
+from zyre.web.pages.home.tiles import HEADINGS
 
 MANUAL = Path(__file__).parents[3] / "docs/guides/web/add-a-program.md"
 PROGRAM = """
@@ -82,9 +81,18 @@ def test_only_pages_that_do_not_work_have_an_obstacle(web, guest, monkeypatch):
     assert tiles_with("obstacle") == {"films", "camera"}
 
 
-def test_the_pages_still_have_the_sentences_of_the_hints():
-    code = "".join(path.read_text("utf-8") for path in PAGES.glob("*/*.py") if path.parent.name != "home")
-    assert [hint for hint in _HINTS_IF_ENCRYPTED if hint not in code] == []
+@pytest.mark.slow
+def test_an_inbox_is_ready_while_its_backup_is_not(web, guest, tmp_path):
+    (tmp_path / "inbox").mkdir()
+    (tmp_path / "inbox/a.jpg").write_bytes(b"photo")
+    (tmp_path / "no folder").touch()
+    mia = guest(web("--only", "inbox,chat", "--inbox", tmp_path / "inbox", "--to", tmp_path / "no folder/copies").url)
+
+    def tile():
+        return next(tile for tile in mia.call("tiles") if tile["name"] == "inbox")
+
+    until(lambda: tile()["hint"])
+    assert not tile()["obstacle"]
 
 
 @pytest.mark.slow

@@ -52,13 +52,16 @@ def test_no_text_is_forgotten_or_cut_off(web, browser, guest, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.full
-def test_a_tile_names_an_obstacle_that_only_its_page_can_translate(web, browser):
+@pytest.mark.parametrize("field", ["obstacle", "hint"])
+def test_a_tile_names_an_obstacle_that_only_its_page_can_translate(web, browser, field):
     phone = open_in(browser, "about:blank", "de")
-    phone.before_load("""const { text } = Response.prototype;
+    phone.before_load(
+        """const { text } = Response.prototype;
         Response.prototype.text = async function () {
           const answer = await text.call(this);
           if (!answer.startsWith("[")) return answer;
-          return JSON.stringify(JSON.parse(answer).map((tile) => ({ ...tile, obstacle: "The cloud is full." })));
-        };""")
+          return JSON.stringify(JSON.parse(answer).map((tile) => ({ ...tile, FIELD: "The cloud is full." })));
+        };""".replace("FIELD", field)
+    )
     phone.go(web("--only", "inbox,chat").url)
     phone.says(json.loads((PAGES / "inbox/texts/de.json").read_bytes())["said-cloud-full"])

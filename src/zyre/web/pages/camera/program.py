@@ -96,7 +96,7 @@ def _no_camera(surroundings: Surroundings) -> Obstacle:
     if surroundings.is_encrypted:
         phone = 'tap "Be the camera" on the phone that stays in the room.'
     if not surroundings.is_direct:
-        return Obstacle("No camera yet.", f"Name one with --camera, or {phone}")
+        return Obstacle("No camera yet.", f"Name one with --camera, or {phone}", is_hint=surroundings.is_encrypted)
     if not has_ffmpeg():
         return Obstacle("No camera yet: the computer lacks ffmpeg.", f"Install it to use a webcam, or {phone}")
     return Obstacle("No camera yet: no webcam was found.", f"Plug one in, name a source such as rtsp://..., or {phone}")

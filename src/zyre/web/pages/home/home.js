@@ -47,8 +47,9 @@ let drawn = [];
 /** The pages that were asked for their texts in the present language. @type {Set<string>} */
 const asked = new Set();
 
-/** The many obstacles of inbox and door are only in the catalogues of those pages. @param {Tile} tile */
-function obstacleOf({ name, obstacle }) {
+/** The many obstacles of inbox and door are only in the catalogues of those pages.
+ * @param {string} name @param {string} [obstacle] */
+function obstacleOf(name, obstacle) {
   const text = explain(obstacle);
   if (!text || text !== obstacle) return text;
   if (!asked.has(name)) {
@@ -70,8 +71,8 @@ function inOwnLanguage(tile) {
     title: explain(tile.title),
     about: explain(tile.about),
     status: parts.map(explain).join(t("comma")),
-    obstacle: obstacleOf(tile),
-    hint: explain(tile.hint),
+    obstacle: obstacleOf(tile.name, tile.obstacle),
+    hint: obstacleOf(tile.name, tile.hint),
   };
 }
 

@@ -8,7 +8,7 @@ from typing import Final
 from zyre.support.disk.textfiles import read_bytes
 from zyre.web.files.page_sources import decode_for_page
 from zyre.web.site.app import PAGES
-from zyre.web.site.page import Page
+from zyre.web.site.page import Obstacle, Page
 from zyre.web.site.page_loading import first_file
 
 __all__ = ["HEADINGS", "state_of", "tile_of"]
@@ -21,14 +21,6 @@ HEADINGS: Final = {
     "Look after the house": ("camera", "door", "map"),
 }
 _OF_OWN_PAGES: Final = "From your host"
-#: The obstacles with which a page still works for its guests. Their tiles show them as hints.
-_HINTS: Final = (
-    "It opens nothing, and only lists guests.",
-    "A song waits for a loudspeaker.",
-    'No loudspeaker yet: tap "Play here" on a phone or TV.',
-)
-#: The same for an encrypted site, on which a phone can be the camera.
-_HINTS_IF_ENCRYPTED: Final = (*_HINTS, "No camera yet.")
 
 
 class _Head(HTMLParser):
@@ -70,6 +62,5 @@ def tile_of(page: Page) -> dict[str, str]:
 
 def state_of(page: Page) -> dict[str, str]:
     """Return the texts of a tile that change: the ``status``, and either an ``obstacle`` or a ``hint``."""
-    sentence = obstacle.sentence if (obstacle := page.obstacle()) else ""
-    is_hint = sentence in (_HINTS_IF_ENCRYPTED if page.surroundings.is_encrypted else _HINTS)
+    sentence, _, is_hint = page.obstacle() or Obstacle("")
     return {"status": str(page.status()), "obstacle": "" if is_hint else sentence, "hint": sentence if is_hint else ""}

@@ -155,7 +155,8 @@ class Overview:
         if problem := self._contents.problem:
             return Obstacle(_CANNOT_STORE, f"Check {self._contents.folder}: {problem}.")
         if self._copier is not None and not self._copier.no_cable and (outage := self._copier.outage):
-            return Obstacle(outage.problem.cause, f"Files still arrive, and are copied later. {outage.problem.detail}")
+            remedy = f"Files still arrive, and are copied later. {outage.problem.detail}"
+            return Obstacle(outage.problem.cause, remedy, is_hint=True)
         return None
 
     @cached_property

@@ -52,10 +52,10 @@ _HEADER: Final = "X-WEB-LOUDSPEAKER"
 #: The node header that holds the id of the present song while this computer lacks its file.
 _LACKS: Final = "X-WEB-LACKS-SONG"
 
-_NO_LOUDSPEAKER: Final = Obstacle("A song waits for a loudspeaker.", 'Tap "Play here" on a phone or TV.')
+_NO_LOUDSPEAKER: Final = Obstacle("A song waits for a loudspeaker.", 'Tap "Play here" on a phone or TV.', is_hint=True)
 _ONLY_PAGES: Final = 'No loudspeaker yet: tap "Play here" on a phone or TV.'
-_NO_FFPLAY: Final = Obstacle(_ONLY_PAGES, "Or install ffmpeg with ffplay, and start again.")
-_NO_DEVICE: Final = Obstacle(_ONLY_PAGES, "Or connect one to the computer.")
+_NO_FFPLAY: Final = Obstacle(_ONLY_PAGES, "Or install ffmpeg with ffplay, and start again.", is_hint=True)
+_NO_DEVICE: Final = Obstacle(_ONLY_PAGES, "Or connect one to the computer.", is_hint=True)
 
 #: The name of the shared folder with the songs of the guests.
 _SONGS: Final = "songs of zyre web music"
