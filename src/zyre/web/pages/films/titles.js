@@ -88,7 +88,8 @@ export function cleanTitle(name) {
   const words = withSpaces(name.replace(marks, "").trim());
   const end = words.search(TECHNICAL);
   const text = end < 0 ? trimmed(words) : trimmed(words.slice(0, end)).replace(EDITION, "");
-  const lateNumber = SERIES.episode.test(text) ? "" : (SERIES.episode.exec(words)?.[0] ?? ""); // as in "Pippi 720p S01E02"
+  // The number may follow the technical words, as in "Pippi 720p S01E02".
+  const lateNumber = SERIES.episode.test(text) ? "" : (SERIES.episode.exec(words)?.[0] ?? "");
   const episode = SERIES.episode.exec(text + lateNumber);
   if (episode) return episodeTitle(text + lateNumber, episode);
   // In "Summer 2019 at the sea 4K", the words behind the year matter.
