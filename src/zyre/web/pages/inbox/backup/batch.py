@@ -69,6 +69,10 @@ def _aside(name: str, digest: str) -> str:
     return _variant(f"{_ASIDE}/{name}", digest, _MAX_NAME_ATTEMPTS)
 
 
+def _unreadable(reason: str, remedy: str = "") -> Problem:
+    return Problem(f"The computer cannot read the file: {reason}.", remedy)
+
+
 def has_other_name(name: str, copy: Copy) -> bool:
     """Whether the copy of the file ``name`` has a part of its digest in its name, because its own name was taken."""
     mark = f" ({copy.digest[:8]}"
@@ -128,7 +132,7 @@ class Batch:
                     digest = digest_of(self._contents.folder / name, self._proceed)
                     wanted[name] = Copy(state, digest, self._target.usable_name(name))
             except OSError as error:
-                self._problems[name] = Problem(f"The computer cannot read the file: {reason_of(error)}.")
+                self._problems[name] = _unreadable(reason_of(error))
         wanted = {name: copy for name, copy in wanted.items() if self._is_unchanged(name, copy.state)}
         for name, copy in wanted.items():
             known = self._ledger.copies.get(name)
@@ -149,7 +153,7 @@ class Batch:
                 )
             else:
                 remedy = "Its copy is damaged or missing, too. Send the file again, or change its date to accept it."
-                self._problems[name] = Problem("The computer cannot read the file: it is damaged.", remedy)
+                self._problems[name] = _unreadable("it is damaged", remedy)
 
     def _is_unchanged(self, name: str, state: State) -> bool:
         path = self._contents.folder / name
