@@ -12,6 +12,7 @@ LISTS = (
 MAY_LIST = {
     "cli.start.web.command": "looks for names to correct a typing error, and opens nothing",
     "cli.start.web.data_folder": "its own stores, of which only the names count",
+    "cli.start.web.earlier_data": "its own stores, of which only the names count",
     "cli.start.web.page_folders": "its own stores, of which only the names count",
     "compute.scratch": "its own temporary folders",
     "compute.worker_process": "/proc",
