@@ -156,7 +156,7 @@ class Accounts:
 
     def folder_name(self, guest: Caller) -> str:
         """Return the name of a guest's folder, or an empty text if it has no account yet."""
-        return self._accounts.get(guest.uuid, {}).get("folder", "")
+        return str(self._accounts.get(guest.uuid, {}).get("folder", ""))
 
     def logins(self) -> list[Login]:
         """Return all accounts."""
