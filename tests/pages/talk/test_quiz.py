@@ -1,4 +1,4 @@
-"""A quiz: who may answer and until when, the points, and the speaker's steps."""
+"""A quiz: the answers that count, the points, and the speaker's steps."""
 
 import time
 
