@@ -3,7 +3,7 @@ devices)."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
@@ -11,7 +11,7 @@ from zyre.errors import NodeStopped, StoreError, Timeout, UsageError
 from zyre.state import counters
 from zyre.state.group_sync import GroupSync
 from zyre.state.guest_notes import AUTHORS, RECEIPTS, author_of, is_note, outdated
-from zyre.state.guest_values import decode_for_guests
+from zyre.state.guest_values import decode_for_guests, encode_guest_value
 from zyre.state.guest_writes import DELETED, GuestBatch, Outcome, Quota, judge
 from zyre.state.replica import COUNTER, Replica, Slot, Update
 from zyre.state.shared import State
@@ -55,6 +55,10 @@ class GuestAccess:
     def __init__(self, state: State, quota: Quota, wake: Callable[[], None]) -> None:
         self._content = state._content
         self._quota, self._wake = quota, wake
+        self.before_replacing: Callable[[Entry, Callable[[str], Entry]], Mapping[Slot, Any]] | None = None
+        """Called with each entry that a guest of this node is about to replace, through any ``GuestAccess``. The
+        values that it returns are stored together with the guest's, so no crash separates them. The state is locked, so
+        it can read plain keys only with the function that is its second argument."""
         self._changed: dict[Slot, bool] = {}
         """The changed keys that ``take`` has not returned yet. Each maps to its value for ``Entry.was_unseen``."""
         self._writer_id: int | None = None
@@ -142,6 +146,7 @@ class GuestAccess:
             replica = sync.replica
             items, outcomes = judge(replica, batch, self._quota, round(self._content.time * SECOND))
             if items:
+                items |= self._additions(replica, items)
                 try:
                     self._content.write_stored(self._sweep(replica) | items, batch.has_condition)
                 except (StoreError, UsageError) as error:
@@ -150,6 +155,21 @@ class GuestAccess:
                 self._replicated_upto = self._find_replicated_upto(sync)
             receipt = replica.get((RECEIPTS, batch.writer))
             return outcomes, 0 if receipt is None else receipt.time
+
+    def _additions(self, replica: Replica, slots: Iterable[Slot]) -> dict[Slot, bytes | None]:
+        """Return the items that the functions ``before_replacing`` add to a write."""
+
+        def read(key: str) -> Entry:
+            return _entry(replica, ("", key), was_unseen=False)
+
+        additions: dict[Slot, bytes | None] = {}
+        for observer in tuple(self._content.observers):
+            if isinstance(observer, GuestAccess) and observer.before_replacing:
+                for slot in slots:
+                    if not is_note(slot[0]) and replica.get(slot):
+                        values = observer.before_replacing(_entry(replica, slot, was_unseen=False), read)
+                        additions |= {added: encode_guest_value(added[1], value) for added, value in values.items()}
+        return additions
 
     def _sweep(self, replica: Replica) -> dict[Slot, bytes | None]:
         if replica.size < self._sweep_at:

@@ -11,6 +11,9 @@ hosts and programs can write the plain keys that close a question, and the earli
 A late write can replace an answer that has counted. So when a question closes, we copy its answers to the map
 ``counted``, which has ``{ID: [answer, time]}`` for each guest, and their totals to the key ``result ID``. Both follow
 from the state alone, so a restarted program and a second computer come to the same result.
+
+That copy is made a moment later, and the program may be killed before it. So if a question has a deadline, a write that
+replaces a punctual answer also stores that ``[answer, time]`` in the map ``replaced ID``.
 """
 
 from __future__ import annotations
@@ -26,7 +29,7 @@ from typing import Any, Final, NamedTuple
 from zyre.errors import StoreError
 from zyre.state.guest_access import Entry, GuestAccess
 from zyre.state.guest_writes import DELETED, Quota
-from zyre.state.replica import MAP
+from zyre.state.replica import MAP, Slot
 from zyre.state.shared import blind
 from zyre.state.wrong_clocks import SECOND
 from zyre.web.site.page import Page
@@ -35,6 +38,7 @@ __all__ = ["Answer", "Ballots"]
 
 _UUID: Final = re.compile(r"[0-9A-F]{32}\Z")
 _ANSWERS: Final = f"{MAP}answers "
+_REPLACED: Final = f"{MAP}replaced "
 #: Seconds between two passes while the state keeps changing.
 _PASS_INTERVAL: Final = 0.03
 #: Maximum size in bytes of one guest's counted answers, and of the texts in a result. A value of the state has 64 KiB.
@@ -61,8 +65,11 @@ class Ballots:
         self._state, self._clock = blind(page.state), page.node.clock
         self._guard, self._wake, self._is_ending = threading.RLock(), threading.Event(), False
         self._access = GuestAccess(page.state, Quota(0, 0), self._wake.set)
+        self._access.before_replacing = _save_answer
         self._entries: defaultdict[str, dict[str, Entry]] = defaultdict(dict)
         """A copy of the state, by section and key."""
+        self._previous: dict[Slot, Entry] = {}
+        """The last but one entry of each answer. Another computer may replace it before it knows of the deadline."""
         self._countdowns: dict[str, int] = {}
         """The deadlines of the questions that are still open."""
         self._page = page
@@ -94,8 +101,8 @@ class Ballots:
             names: set[str] = set()
             # The second pass reads what the first has written, and any answer that has arrived in between.
             for _ in range(2):
-                changed, replaced = self._take()
-                self._settle(self._concerned_by(changed), replaced)
+                changed = self._take()
+                self._settle(self._concerned_by(changed))
                 names |= changed
             if names:
                 self.version += 1
@@ -121,15 +128,15 @@ class Ballots:
         """Like ``answers``, without the times."""
         return {uuid: answer.value for uuid, answer in self.answers(question).items()}
 
-    def _take(self) -> tuple[set[str], dict[tuple[str, str], Entry]]:
-        """Update our copy. Returns the names of what has changed, and the entries that were replaced."""
-        changed, replaced = set(), {}
+    def _take(self) -> set[str]:
+        """Update our copy. Returns the names of what has changed."""
+        changed = set()
         for entry in self._access.take():
-            if earlier := self._entries[entry.section].get(entry.key):
-                replaced[entry.section, entry.key] = earlier
+            if entry.section.startswith(_ANSWERS) and (earlier := self._entries[entry.section].get(entry.key)):
+                self._previous[entry.section, entry.key] = earlier
             self._entries[entry.section][entry.key] = entry
             changed.add(entry.section.removeprefix(MAP) or entry.key)
-        return changed, replaced
+        return changed
 
     def _concerned_by(self, changed: set[str]) -> set[str]:
         """Return the ids of the questions that may need another result."""
@@ -150,8 +157,7 @@ class Ballots:
         times = [entry.time for name in ("ended", "right") if (entry := self._plain(f"{name} {question}"))]
         self._countdowns.pop(question, None)
         opened, result = self._plain(f"open {question}"), self._plain(f"result {question}")
-        if opened and (seconds := opened.value.get("seconds")):
-            end = opened.time + round(seconds * SECOND)
+        if opened and (end := _end_of_countdown(opened)):
             # The clock of another computer may have reached the end a moment before ours.
             if times or self._clock.now() * SECOND >= end or (result and result.value["at"] == end):
                 times.append(end)
@@ -159,7 +165,7 @@ class Ballots:
                 self._countdowns[question] = end
         return min(times, default=None)
 
-    def _settle(self, questions: set[str], replaced: Mapping[tuple[str, str], Entry]) -> None:
+    def _settle(self, questions: set[str]) -> None:
         deadlines = {question: self._deadline(question) for question in sorted(questions)}
         deadlines = {question: at for question, at in deadlines.items() if at or self.is_closed(question)}
         if not deadlines:
@@ -174,33 +180,56 @@ class Ballots:
                     for card in cards.values():
                         card.pop(question, None)
                     continue
-                self._copy_answers(question, deadline, cards, replaced)
+                self._copy_answers(question, deadline, cards)
                 result = _totals([card[question][0] for card in cards.values() if question in card]) | {"at": deadline}
                 if result != self._state.get(f"result {question}"):
                     self._state[f"result {question}"] = result
             changes = {uuid: card for uuid, card in cards.items() if card != stored.get(uuid, {})}
             self._state.map("counted").update(changes)
 
-    def _copy_answers(
-        self,
-        question: str,
-        deadline: int,
-        cards: defaultdict[str, dict[str, Any]],
-        replaced: Mapping[tuple[str, str], Entry],
-    ) -> None:
+    def _copy_answers(self, question: str, deadline: int, cards: defaultdict[str, dict[str, Any]]) -> None:
         for uuid, latest in self._entries[_ANSWERS + question].items():
-            entry = latest if latest.time <= deadline else replaced.get((latest.section, uuid), latest)
-            if entry.time > deadline:
-                continue
-            card, answer = cards[uuid], _answer_in(entry)
+            card = cards[uuid]
+            answer = (
+                _answer_in(latest) if latest.time <= deadline else self._last_in_time(question, uuid, card, deadline)
+            )
             if answer is None:
                 card.pop(question, None)
             elif card.get(question) != [*answer] and _size([card, answer]) <= _MAX_VALUE_BYTES:
                 card[question] = [*answer]
 
+    def _last_in_time(self, question: str, uuid: str, card: Mapping[str, Any], deadline: int) -> Answer | None:
+        """Return the answer that a guest had at the deadline, if the guest has changed it since."""
+        known = [Answer(*card[question])] if question in card else []
+        saved = self._entries[_REPLACED + question].get(uuid)
+        if saved and saved.value is not DELETED and not saved.guest:
+            known.append(Answer(*saved.value))
+        if previous := self._previous.get((_ANSWERS + question, uuid)):
+            known.append(_answer_or_blank(previous))
+        last = max((one for one in known if one.time <= deadline), key=lambda one: one.time, default=None)
+        return last if last and last.value else None
+
 
 def _is_of_question(name: str) -> bool:
     return name.startswith(("answers ", "ended ", "right ", "open ", "result "))
+
+
+def _save_answer(entry: Entry, read: Callable[[str], Entry]) -> dict[Slot, Any]:
+    """Return the item that saves an answer from a late change."""
+    if not entry.section.startswith(_ANSWERS):
+        return {}
+    question, answer = entry.section.removeprefix(_ANSWERS), _answer_or_blank(entry)
+    ended, right, opened = (read(f"{name} {question}") for name in ("ended", "right", "open"))
+    times = [one.time for one in (ended, right) if one.value is not DELETED]
+    if end := _end_of_countdown(opened):
+        times.append(end)
+    is_needed = times and answer.time <= min(times) and _size(answer) <= _MAX_VALUE_BYTES
+    return {(_REPLACED + question, entry.key): [*answer]} if is_needed else {}
+
+
+def _end_of_countdown(opened: Entry) -> int | None:
+    seconds = opened.value.get("seconds") if isinstance(opened.value, dict) else None
+    return opened.time + round(seconds * SECOND) if seconds and isinstance(seconds, int | float) else None
 
 
 def _size(value: object) -> int:
@@ -212,6 +241,11 @@ def _answer_in(entry: Entry) -> Answer | None:
     if isinstance(value, list):
         value = list(dict.fromkeys(text for text in value if isinstance(text, str) and text))
     return Answer(value, entry.time) if value and isinstance(value, str | list) and _UUID.match(entry.key) else None
+
+
+def _answer_or_blank(entry: Entry) -> Answer:
+    """A blank answer says that the guest has withdrawn the earlier ones."""
+    return _answer_in(entry) or Answer("", entry.time)
 
 
 def _totals(answers: list[str | list[str]]) -> dict[str, Any]:

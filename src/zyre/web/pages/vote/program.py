@@ -142,7 +142,9 @@ class _Vote:
             with suppress(PayloadError):
                 message = event.json()
                 if isinstance(message, dict) and message.get("vote") in now["options"] and "id" not in message:
-                    self._state.map(answers_name(now))[event.peer] = message["vote"]
+                    with self._guard:
+                        if not self._has_ended(now):  # a late vote would replace the one that counts
+                            self._state.map(answers_name(now))[event.peer] = message["vote"]
 
     def is_over(self) -> bool:
         """Whether the last question was ended."""
