@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import random
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
@@ -57,6 +58,9 @@ class EventLogs:
         self._own = node.uuid, new_incarnation()
         folder = host.beside_store(".eventlogs")
         self._folder = None if folder is None else Path(folder)
+        self.folder_of: Callable[[str], Path | None] = lambda group: self._folder
+        """Returns the folder in which the log of a group gets its subfolder. A site replaces it, to keep the logs of
+        each page with that page."""
         machine = LogMachine(self._own, node.name, self._clock)
         machine.attach(node, "node.eventlog")
         self._limit, self._circles, self._require_opening = machine.limit, machine.circles, machine.require_opening
@@ -94,9 +98,9 @@ class EventLogs:
 
     def _has_stored_agreed(self, group: str) -> bool:
         """Whether the store has an agreed log of a group, and no records of an ordinary one."""
-        if self._folder is None:
+        if (folder := self.folder_of(group)) is None:
             return False
-        ordinary, agreed = self._folder / file_name(group), self._folder / f"{file_name(group)}.agreed"
+        ordinary, agreed = folder / file_name(group), folder / f"{file_name(group)}.agreed"
         return any(agreed.glob("*.agreed")) and not any(ordinary.glob("*.records"))
 
     def _check_order(self, order: str | None, votes: int) -> None:
@@ -117,10 +121,10 @@ class EventLogs:
 
     def _open(self, group: str, limits: Limits) -> EventLog:
         hooks: dict[str, Any] = {}
-        disk = None
-        keep = limits.complete(None if self._folder is None else self._folder / file_name(group))
-        if self._folder is not None:
-            disk = Disk(self._folder, group, self._own, self._bell.ring, keep.age, self._host.unadjusted_time)
+        disk, folder = None, self.folder_of(group)
+        keep = limits.complete(None if folder is None else folder / file_name(group))
+        if folder is not None:
+            disk = Disk(folder, group, self._own, self._bell.ring, keep.age, self._host.unadjusted_time)
             hooks = {"restore": disk.restore, "on_added": disk.write}
         self._join(group)
         with self._host.opening_turn(), self._runner.use() as machine:
@@ -138,9 +142,9 @@ class EventLogs:
 
     def _open_agreed(self, group: str, limits: Limits, votes: int) -> AgreedLog:
         disk = None
-        if self._folder is not None:
+        if (folder := self.folder_of(group)) is not None:
             clock = self._host.unadjusted_time
-            disk = AgreedDisk(self._folder, group, lambda count: self._on_written(group, count), clock, self._bell.ring)
+            disk = AgreedDisk(folder, group, lambda count: self._on_written(group, count), clock, self._bell.ring)
         keep = limits.complete(None if disk is None else disk.folder)
         self._join(group)
         memory = Memory() if disk is None else disk.restore(keep.age)

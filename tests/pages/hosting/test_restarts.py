@@ -180,6 +180,13 @@ def test_the_passwords_of_an_inbox_return_with_their_link(web, guest, usual, onc
 
 
 @pytest.mark.full
+def test_the_link_of_a_camera_returns_with_its_secret_after_a_timed_one(web):
+    (first := web("camera")).stop()
+    web("camera", "--for", 600).stop()
+    assert at(last := web("camera"), first.url) == last.url
+
+
+@pytest.mark.full
 def test_a_timed_link_leaves_the_guests_of_a_door_as_they_are(web, guest):
     for options, names in ((), []), (("--for", 600), []), ((), ["Mia"]):
         door = guest((host := web("--only", "door,map", *options)).host_url, "door")
@@ -204,6 +211,32 @@ def test_a_page_has_the_same_data_alone_and_behind_a_home_page(web, guest):
     assert not guest(first.url).write({"milk": 1})
     first.stop()
     assert "milk" in stored(guest(web("--only", "map", "--add", "list.html").url, "list"))
+
+
+LOGGER = """
+def start(page):
+    log = page.node.eventlog(page.group)
+
+    @page.call
+    def visit(guest):
+        log.append("visit").wait_stored(60)
+        return len(list(log.read(since="beginning").at_hand()))
+"""
+
+
+@pytest.mark.full
+def test_each_added_page_keeps_its_log_whichever_pages_are_beside_it(web, guest, tmp_path):
+    visits = {"ant": 0, "bee": 0}
+    for name in visits:
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "index.html").write_text("<title>Log</title>")
+        (tmp_path / name / "program.py").write_text(LOGGER)
+    for names in ("ant", "bee"), ("bee",), ("ant",), ("bee", "ant"):
+        host = web("--only", "map", *(f"--add={name}" for name in names))
+        for name in names:
+            visits[name] += 1
+            assert guest(host.url, name).call("visit") == visits[name]
+        host.kill()
 
 
 FRIDGE = """<!doctype html><title>Fridge</title><body><script type="module">

@@ -56,7 +56,8 @@ def private_group(
     text = read_or_give_up(record, _TITLE, loss="the page opens its newest state", remedy="Check the page's data")
     former_tag, former_owner = json.loads(text) if text else ("", "")
 
-    written = {} if is_new and not text else _last_writes(group, folder.parent, logs)
+    own_logs = logs and str(folder.with_name(Path(logs).name))  # the node's store may be that of another page
+    written = {} if is_new and not text else _last_writes(group, folder.parent, own_logs)
     written = {tag: time for tag, time in written.items() if f"{group} {tag}" not in taken}
     # Try both names: they differ on a Mac, where the stored data of version 0.3 is named after the first one.
     former_folder = (former_data or folder.parent) / folder.name

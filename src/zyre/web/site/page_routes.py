@@ -35,7 +35,7 @@ from zyre.web.site.program_calls import ProgramCalls
 from zyre.web.site.server import Link, Listening, Site, start_site
 from zyre.web.site.webdav_routes import FolderMount, options_answer
 
-__all__ = ["serve_pages"]
+__all__ = ["groups_of", "serve_pages"]
 
 
 class _PageFiles(FolderPages):
@@ -109,7 +109,7 @@ class _Mounted:
             self._page.on_file(self._calls.caller(query.get("by", "")), name)
 
 
-def _groups_of(page: Page) -> frozenset[str]:
+def groups_of(page: Page) -> frozenset[str]:
     """Return the group of a page, and those that a user's page names."""
     if groups := app_groups(page.source):
         return frozenset({page.group, *groups})
@@ -131,7 +131,7 @@ def serve_pages(
     hidden = [path for page in pages for path in page.hidden]
     for page in pages:
         page.hidden = hidden
-    groups = {page: _groups_of(page) for page in pages}
+    groups = {page: groups_of(page) for page in pages}
     free = frozenset(group for page in pages if page.rights == "all" for group in groups[page])
     guarded = {page.group for page in pages if page.rights != "all"}
     guests = replace(invitation, groups=frozenset().union(*groups.values()), only_own=True, open_groups=free - guarded)

@@ -18,6 +18,7 @@ from zyre.web.stores.registry import state_file
 
 __all__ = ["move_own_pages", "move_ready_page"]
 
+_LOGS: Final = "node.db.eventlogs"
 _EDITION: Final = "site.edition"
 
 
@@ -44,7 +45,8 @@ def move_own_pages(site: Path, folders: Mapping[Path, Path], is_direct: bool) ->
         if (folder := owner(state.stem)) is None:
             return False  # a page has chosen this group itself, and we cannot tell which page
         plan[state] = folder
-    plan |= dict.fromkeys(site.glob("node.db*"), first)
+    plan |= {log: owner(log.name.removesuffix(".agreed")) or first for log in site.glob(f"{_LOGS}/*")}
+    plan |= {path: first for path in site.glob("node.db*") if path.name != _LOGS}
     return _move(site, plan, is_direct)
 
 
@@ -53,13 +55,13 @@ def _program_files(site: Path, name: str) -> list[Path]:
 
 
 def _is_of_group(stored: str, group: str) -> bool:
-    """Whether the name of a state is that of ``group``, with or without the tag of a private page."""
+    """Whether the name of a state or log is that of ``group``, with or without the tag of a private page."""
     tag = stored.rpartition("-")[0].rpartition("%20")[2]
     return stored in (file_name(group), file_name(f"{group} {tag}"))
 
 
 def _move(site: Path, plan: Mapping[Path, Path], is_direct: bool) -> bool:
-    moves = {path: folder / path.name for path, folder in plan.items() if path.exists()}
+    moves = {path: folder / path.relative_to(site) for path, folder in plan.items() if path.exists()}
     if any(target.exists() for target in moves.values()):
         return False
     # A page that is served alone has the site's edition in its folder. With another one, open pages would drop their
@@ -69,5 +71,6 @@ def _move(site: Path, plan: Mapping[Path, Path], is_direct: bool) -> bool:
         if not (folder / _EDITION).exists():
             (site / _EDITION).rename(folder / _EDITION)
     for path, target in moves.items():
+        target.parent.mkdir(exist_ok=True)
         path.rename(target)
     return True

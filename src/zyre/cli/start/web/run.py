@@ -374,11 +374,17 @@ def _start_programs(
         start_program(page, **options)
         return page
 
+    own_pages: list[Page] = []
+    if len(own) > 1:
+        from zyre.cli.start.web.page_logs import keep_logs_with_pages
+
+        keep_logs_with_pages(surroundings.node, [data for _, data in own], own_pages)
     for path, data in own:
         page = own_page(path, surroundings._replace(data=data))
         if any(other.name == page.name for other in pages) or page.name in ready:
             remedy = f"add '--without {page.name}'" if page.name in READY_PAGES else "rename one"
             raise zyre.UsageError(f"two pages have the name {page.name!r}; {remedy}")
+        own_pages.append(page)
         pages.append(start(page, {}))
     for name, options in ready.items():
         try:

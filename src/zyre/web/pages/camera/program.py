@@ -105,7 +105,9 @@ def _no_camera(surroundings: Surroundings) -> Obstacle:
 def _secret(page: Page) -> str:
     """Return the secret that encrypts the stream. It is stored, and replaced when the key in the link changes. Raises
     OSError."""
-    path, key = page.data / "camera.secret", ascii(page.surroundings.key)
+    # After a run with --for, the usual link returns, and needs its secret again.
+    path = page.data / ("timed.secret" if page.surroundings.is_timed else "camera.secret")
+    key = ascii(page.surroundings.key)
     loss = "the camera has a new link, and the old one shows no picture"
     secret, _, former = (read_or_give_up(path, _TITLE, loss=loss, remedy="Scan the new code") or "").partition(" ")
     if former == key:
