@@ -51,6 +51,15 @@ def test_a_restart_continues_a_file_only_if_that_loses_nothing(tmp_path, case):
     assert second.read_bytes() == as_csv([["name"], *[["Mia"]] * (case != "forgotten"), ["Tom"]])
 
 
+def test_the_file_forgets_the_only_vote_if_it_is_withdrawn(tmp_path):
+    with open_page("vote", tmp_path) as page, closing(page):
+        rows = [["Yes", 1]]
+        save = save_results(page, tmp_path / "vote.csv", ["answer", "votes"], rows.copy)
+        save()
+        rows.clear()
+        assert save().read_bytes() == as_csv([["answer", "votes"]])
+
+
 @pytest.mark.slow
 def test_no_other_module_writes_tables():
     root, table = Path(zyre.__file__).parent, re.compile(r"(import|from) csv|text/csv|\.[ct]sv[\"'`]")

@@ -188,7 +188,7 @@ def save_results(
     def save() -> Path | None:
         nonlocal saved
         with guard:
-            if (now := rows()) and now != saved:
+            if (now := rows()) != saved and (now or saved):
                 file.write(as_csv([head, *now]))
                 saved = now
             return file.path
