@@ -161,7 +161,9 @@ def test_an_option_keeps_the_guests_of_door_and_inbox_and_a_new_link_ends_their_
         host, door, inbox = start(*options)
         assert (door.call("about")["own"], inbox.call("account")["folder"]) == (None, "Holiday")
         assert (works(old), works(new)) == (False, False)
+        assert (opens(at(host, first.url)), opens(at(host, second.url))) == (False, False)
         host.kill()
+    assert opens(at(start()[0], host.url)), "the link is replaced only once"
 
 
 @pytest.mark.full

@@ -26,6 +26,7 @@ from zyre.cli.common.terminal import warn
 from zyre.cli.start.web.site_links import HISTORY, Purpose, SiteLinks
 from zyre.errors import StoreError
 from zyre.support.disk.filelock import lock
+from zyre.support.disk.syncing import write_file
 from zyre.support.disk.textfiles import home_advice, user_path
 from zyre.web.edition import Edition
 from zyre.web.site.page_trash import PageTrash
@@ -38,6 +39,8 @@ _HOME: Final = "~/.zyre-pages"
 _LINEAGE: Final = "zyre-lineage.secret"
 #: The file that names the last user of a folder. It is only a hint, so it needs no checksum.
 _LAST_USER: Final = ".last-user"
+#: If this empty file exists, the next start of a home page makes a new link.
+_REVOKED: Final = ".revoked"
 
 
 class SiteStore(NamedTuple):
@@ -73,12 +76,16 @@ def open_site_store(
     keep_link: bool | None = None,
     key: str | None = None,
     purpose: Purpose = Purpose(),  # noqa: B008, it is immutable
+    is_home: bool = False,
 ) -> Iterator[SiteStore]:
     """Lock and open the data folder of a site during a ``with`` block. Raises StoreError.
 
     The folder is ``given``, or else a default that is derived from the site's ``name`` and from ``content``, the paths
     that it serves. ``is_fresh`` moves the site's data to the trash, but keeps the keys of its links. The other
     arguments are those of ``SiteLinks``.
+
+    Home pages with different options share the data of their pages, such as the chat. So if ``is_home``, a new link
+    also replaces the links of the other home pages.
     """
     with ExitStack() as stack:
         try:
@@ -95,7 +102,12 @@ def open_site_store(
             if is_fresh:
                 _empty(data)
                 write_claim(folder / _LINEAGE, claim := claim.renewed())
-            store = SiteStore(data, SiteLinks(folder, purpose, keep_link, key), claim)
+            revoked = is_home and (folder / _REVOKED).exists()
+            store = SiteStore(data, SiteLinks(folder, purpose, keep_link, key, revoked), claim)
+            if revoked:
+                (folder / _REVOKED).unlink()
+            if is_home and store.links.is_new:
+                _revoke_stopped_sites(name)
         except BlockingIOError:
             raise StoreError(f"the store {given} is in use by another 'zyre web'") from None
         except OSError as error:
@@ -107,6 +119,13 @@ def open_site_store(
                 None, SiteLinks(None, purpose, keep_link, key), Claim().renewed() if is_fresh else Claim()
             )
         yield store
+
+
+def _revoke_stopped_sites(name: str) -> None:
+    """A site that is running has page folders of its own, and keeps its link."""
+    for history in Path(user_path(_HOME)).glob(f"{name}-*/{HISTORY}"):
+        with suppress(BlockingIOError), ExitStack() as stack:
+            write_file(_lock(history.parent, stack) / _REVOKED, b"")
 
 
 def _has_data(data: Path) -> bool:

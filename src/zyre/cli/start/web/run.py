@@ -304,8 +304,9 @@ def run_pages(
     purpose = Purpose(subject_of(name, ready.get(name, {})), seconds=settings.seconds)
     with ExitStack() as stack:
         screen = stack.enter_context(Screen(settings.as_json, settings.events))
+        content = "\0".join(places)
         kept = stack.enter_context(
-            open_site_store(name, "\0".join(places), None, False, settings.keep_link, settings.key, purpose)
+            open_site_store(name, content, None, False, settings.keep_link, settings.key, purpose, not is_direct)
         )
         data = kept.data or Path(stack.enter_context(TemporaryDirectory(prefix="zyre-", dir=temporary_place())))
         data.mkdir(exist_ok=True)

@@ -71,10 +71,12 @@ class SiteLinks:
 
     ``keep_link`` is True for ``--keep-link``, and False for ``--new-link``. The stored keys are also replaced if the
     user has chosen a ``key`` that differs from the one of the last run, so that the old links don't become valid again
-    in a later run without ``--key``. Raises OSError.
+    in a later run without ``--key``, and if another site has ``revoked`` them. Raises OSError.
     """
 
-    def __init__(self, folder: Path | None, purpose: Purpose, keep_link: bool | None, key: str | None) -> None:
+    def __init__(
+        self, folder: Path | None, purpose: Purpose, keep_link: bool | None, key: str | None, revoked: bool = False
+    ) -> None:
         self._folder, self._name = folder, purpose.name
         self._deadline = None if purpose.seconds is None else time.time() + purpose.seconds
         self.lasting, self._links = ((), {}) if folder is None else _read(folder)
@@ -90,6 +92,7 @@ class SiteLinks:
             is_new |= key != former
         self.is_new = is_new
         """Whether the host has asked for a new link, with ``--new-link`` or another key."""
+        is_new |= revoked
         is_kept, is_plain = bool(keep_link) or key is not None, purpose == Purpose()
         self.is_timed = purpose.seconds is not None and not is_kept
         if is_new:
