@@ -44,7 +44,8 @@ def _plain(value: Any, path: str) -> Any:
         return value
     if isinstance(value, (pycrdt.Map, pycrdt.Array, *_OTHER_SHARED_TYPES)):
         raise _refusal(path, "is a type of pycrdt in a plain list or dict: put it into a pycrdt.Array or pycrdt.Map")
-    raise _refusal(path, f"is a {type(value).__name__}: use basic types, such as those of zyre.conversion.to_plain()")
+    remedy = "its .tolist()" if hasattr(value, "tolist") else "zyre.conversion.to_plain()"
+    raise _refusal(path, f"is a {type(value).__name__}: convert it to basic types, for example with {remedy}")
 
 
 def _key(key: object, path: str) -> Any:
