@@ -159,6 +159,8 @@ def test_the_review_changes_only_the_version_that_the_guest_sees(web, guest, tmp
     subject = {"name": "a.jpg", "version": [listed["changed"], listed["size"]]}
     for call in ("turn", "turn"):
         mia.call(call, **subject)
+    during_the_turns = [(listed["changed"] + (tmp_path / "a.jpg").stat().st_ctime) / 2, listed["size"]]
+    mia.call("turn", name="a.jpg", version=during_the_turns)
     assert "just changed" in mia.post("crop", box=[0, 0, 1, 0.5], **subject).text
     other = photo(tmp_path / "a.jpg", (90, 40)).read_bytes()
     for call, fields in {"turn": {}, "revert": {}, "delete": {}, "rate": {"stars": 1}}.items():

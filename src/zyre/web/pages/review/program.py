@@ -94,6 +94,15 @@ def _version_of(path: Path) -> _Version:
     return [about.st_ctime, about.st_size]
 
 
+def _is_among(version: list[Any], own: list[_Version]) -> bool:
+    """Whether a version is one of a series of our own changes. A listing can also see a file in the middle of a change,
+    because making a hard link to it renews its ``st_ctime``."""
+    match own[0], version, own[-1]:
+        case [first, _], [int() | float() as changed, _], [last, _] if first < changed < last:
+            return True
+    return version in own
+
+
 class _Review:
     """Applies the guests' changes to the photos in one folder, one change at a time."""
 
@@ -173,7 +182,7 @@ class _Review:
             versions, present = self._own_versions.get(name, []), _version_of(path)
             if is_exact or versions[-1:] != [present]:
                 versions = [present]
-            if version is not None and version not in versions:
+            if version is not None and not _is_among(version, versions):
                 raise Refusal("This photo has just changed. Look at it again.", code="photo-changed")
             try:
                 yield path
