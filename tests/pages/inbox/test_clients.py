@@ -65,7 +65,7 @@ class Client:
 def dav(tmp_path, stack):
     node = stack.enter_context(lone_node())
     surroundings = Surroundings(node, tmp_path, "secret", lambda *texts, **fields: None, False, False)
-    folders = PageFolders(stack, surroundings.data, "", is_stored=False)
+    folders = PageFolders(stack, surroundings.data, "", is_stored=False, is_direct=False)
     pages = _start_programs(stack, surroundings, folders, {"inbox": {"folder": tmp_path / "inbox"}}, ())
     site = stack.enter_context(serve_pages(pages, new_invitation(key="secret"), "host", Listening(0), LinkHistory())[0])
     return Client(stack.enter_context(Guest(site.url, "inbox")), tmp_path / "inbox")

@@ -62,7 +62,7 @@ def folder_site(node, tmp_path):
 def home_site(node, tmp_path, home):
     surroundings = Surroundings(node, tmp_path, "secret", lambda *texts, **fields: None, False, False)
     with ExitStack() as stack:  # the pages must end before their node
-        folders = PageFolders(stack, surroundings.data, "", is_stored=False)
+        folders = PageFolders(stack, surroundings.data, "", is_stored=False, is_direct=False)
         pages = _start_programs(stack, surroundings, folders, {name: {} for name in READY_PAGES}, ())
         link = new_invitation(key="secret", seconds=3600, documents=["name"])
         yield stack.enter_context(serve_pages(pages, link, "host", Listening(0), LinkHistory())[0])
