@@ -84,13 +84,18 @@ class Lan:
     ) -> Node:
         """Start a ``zyre.Node`` on a simulated computer of its own, or on the computer ``box`` (see ``lan.world.box``).
 
-        With ``store=True``, the node has a simulated disk for durable messages. The disk keeps its content when the
-        node dies; see ``restart``.
+        With ``store=True``, the node has a simulated disk. It keeps all that a real store keeps: the node's uuid,
+        durable messages, states, documents, event logs and jobs; see ``restart``.
 
         Simulated nodes are paired with each other. With ``paired=False``, the node is a stranger to the others. With
         ``paired_for``, it is their friend for these names, as after ``zyre pair --only``. Strangers and friends are
         paired among themselves only if they share a ``box``. ``open`` is the argument of ``zyre.Node``.
         """
+        if not isinstance(store, bool):
+            raise UsageError(
+                f"store= of a simulated node is True or False, not {store!r}, because its disk is simulated: write "
+                f"lan.node({name!r}, store=True), and lan.restart(node) to start it again with the same disk"
+            )
         names = frozenset(check_collection("paired_for", paired_for))
         sim = self.world.node(
             name,
@@ -114,7 +119,8 @@ class Lan:
         return self._node_of(sim)
 
     def _node_of(self, sim: SimNode) -> Node:
-        node = Node.on_host(sim.host, sim.host.profile.config)
+        store = sim.host.store
+        node = Node.on_host(sim.host, sim.host.profile.config, has_files=store is not None and store.has_files)
         self._sims[node] = sim
         return node
 
@@ -272,9 +278,12 @@ class Lan:
         self.world.note(f"{sim.name} is killed")
         sim.kill()
 
-    def restart(self, node: Node, *, same_identity: bool = False) -> Node:
-        """Start a node again on its computer. It gets a new uuid, unless ``same_identity`` is true. If it still runs,
-        it is killed first.
+    def restart(self, node: Node, *, same_identity: bool | None = None) -> Node:
+        """Start a node again on its computer. If it still runs, it is killed first.
+
+        As on a real computer, a node with a store keeps its uuid and its data, and any other node gets a new uuid.
+        ``same_identity=True`` keeps the uuid without a store. ``same_identity=False`` replaces the disk by an empty
+        one.
 
         Returns a new Node; spawn its programs again. The old Node object cannot be used any more: the methods of this
         class raise UsageError for it.
@@ -284,6 +293,7 @@ class Lan:
             self._kill(sim)
         self.world.wake_up(sim.box)
         self.world.note(f"{node.name} starts again")
+        same_identity = sim.host.store is not None if same_identity is None else same_identity
         again = self._node_of(self.world.restart(sim, same_identity=same_identity))
         del self._sims[node]
         self.world.scheduler.leave_if_killed()

@@ -28,6 +28,7 @@ if TYPE_CHECKING:  # ``import zyre`` loads this module, but should not load the 
     from zyre.events import Event
     from zyre.roster import Roster
     from zyre.statistics import Statistics
+    from zyre.support.disk.file_threads import FileThreads
     from zyre.support.system.confirmations import Confirmations
     from zyre.wire.bundle import Content
 
@@ -583,8 +584,15 @@ class Host(ABC):
 
     def beside_store(self, ending: str) -> str | None:
         """The path at which a service keeps its files: the path of the node's store with ``ending`` appended. None if
-        the node has no store, and for simulated nodes, which have no files."""
+        the node has no store."""
         return None if self._store_path is None else f"{self._store_path}{ending}"
+
+    @property
+    def file_threads(self) -> FileThreads:
+        """Runs the threads that write the files of services."""
+        from zyre.support.disk.file_threads import REAL_THREADS  # most nodes have no store
+
+        return REAL_THREADS
 
     @abstractmethod
     def statistics(self) -> Statistics:

@@ -290,7 +290,8 @@ class Documents:
     def _keep(self, name: str, document: SharedDoc, path: str | os.PathLike[str]) -> None:
         """Store a document in the file ``path`` from now on. If the file exists, its content is added to the
         document."""
-        file = ContentFile(path, _KIND, _VERSION, name, lambda: (document.whole(),), repeats=True)
+        threads = self._host.file_threads
+        file = ContentFile(path, _KIND, _VERSION, name, lambda: (document.whole(),), repeats=True, threads=threads)
         earlier = self._files.get(name)
         if earlier is not None and earlier.path == file.path:
             return
@@ -303,7 +304,6 @@ class Documents:
             raise InvalidConfig(f"the document {name!r} is already stored in {earlier.path}")
         document.keep(file)
         document._file = self._files[name] = kept
-        self._host.close_at_kill(file.close)
         # The node has stopped, and ``_after`` may have closed the files before this one was added.
         if self._host.lifecycle.over:
             file.close()

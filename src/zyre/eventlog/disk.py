@@ -36,6 +36,7 @@ from zyre.eventlog.pages import Page
 from zyre.eventlog.wire import Batch, StreamKey, decode_records
 from zyre.services.storage.file_names import file_name
 from zyre.support.disk.checked_entries import Damage, packed, read_entries
+from zyre.support.disk.file_threads import REAL_THREADS, FileThreads
 
 if TYPE_CHECKING:
     from zyre.eventlog.history import History
@@ -70,8 +71,9 @@ class Disk(LogFiles):
         on_synced: Callable[[], object],
         age: float = float("inf"),
         clock: Callable[[], float] = time.monotonic,
+        threads: FileThreads = REAL_THREADS,
     ) -> None:
-        super().__init__(folder / file_name(group), "zyre event log 1", group, "records", clock)
+        super().__init__(folder / file_name(group), "zyre event log 1", group, "records", clock, threads)
         self.synced = 0
         """This node's own records up to this number are synced to the disk."""
         self._age = age

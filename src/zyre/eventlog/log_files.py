@@ -29,6 +29,7 @@ from zyre.services.storage.record_file import APPEND, RecordFile, is_later_versi
 from zyre.support.disk.busy_files import is_busy, remove_file
 from zyre.support.disk.checked_entries import read_entries
 from zyre.support.disk.damage import damage_error, report_damage, set_aside
+from zyre.support.disk.file_threads import FileThreads
 from zyre.support.disk.syncing import sync, sync_folder
 
 __all__ = ["HEAD_BYTES", "MAX_FILE_BYTES", "LogFile", "LogFiles"]
@@ -52,13 +53,15 @@ class LogFiles(RecordFile):
     """The numbered files of one log. ``title`` is the first line of each file, and ``ending`` is the extension of their
     names. ``clock`` must be monotonic."""
 
-    def __init__(self, folder: Path, title: str, group: str, ending: str, clock: Callable[[], float]) -> None:
-        super().__init__(f"the event log in {folder}", folder / "lock", "zyre-eventlog", SAVE_INTERVAL)
+    def __init__(
+        self, folder: Path, title: str, group: str, ending: str, clock: Callable[[], float], threads: FileThreads
+    ) -> None:
+        super().__init__(f"the event log in {folder}", folder / "lock", "zyre-eventlog", SAVE_INTERVAL, threads)
         self.folder = folder
         self.places = Places(folder)
         self._title = f"{title}\n{group}\n".encode()
         self._ending = ending
-        self._lived = LivedTime(folder / "lived", clock)
+        self._lived = LivedTime(folder / "lived", clock, threads.date)
         self._files: list[LogFile] = []
         self._unreadable: set[Path] = set()
         self._number = 0

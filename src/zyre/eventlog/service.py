@@ -6,6 +6,7 @@ import logging
 import random
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -47,9 +48,9 @@ class EventLogs:
         require_started(runtime_of(node).host, "eventlog")
         self._node = node
         self._host = host = runtime_of(node).host
-        self._is_real = isinstance(host, NodeHost)
         # Simulations must be reproducible.
-        self._chance = random.SystemRandom() if self._is_real else random.Random(f"{node.uuid} {host.now()}")
+        is_real = isinstance(host, NodeHost)
+        self._chance = random.SystemRandom() if is_real else random.Random(f"{node.uuid} {host.now()}")
         self._logs: dict[str, EventLog] = {}
         self._guard = ShieldedLock()
         self._clock = clock_of(node).now
@@ -111,9 +112,7 @@ class EventLogs:
             )
         if not isinstance(votes, int) or not 0 <= votes <= MAX_VOTERS or (votes and order is None):
             raise InvalidConfig(f"size= is the number of voters of a log with order='agreed', from 1 to {MAX_VOTERS}")
-        # A simulated node has no folder, but may vote if it has a store. After a restart, it behaves like a voter that
-        # has lost its disk.
-        if votes and self._folder is None and (self._is_real or "durable" not in self._host.machine.extensions):
+        if votes and self._folder is None:
             raise InvalidConfig(
                 "a node with a vote has to remember it: create the node with store=, as in Node('ada', store="
                 "'ada.db'), or leave out size= to read and append without a vote"
@@ -124,7 +123,8 @@ class EventLogs:
         disk, folder = None, self.folder_of(group)
         keep = limits.complete(None if folder is None else folder / file_name(group))
         if folder is not None:
-            disk = Disk(folder, group, self._own, self._bell.ring, keep.age, self._host.unadjusted_time)
+            clock, threads = self._host.unadjusted_time, self._host.file_threads
+            disk = Disk(folder, group, self._own, self._bell.ring, keep.age, clock, threads)
             hooks = {"restore": disk.restore, "on_added": disk.write}
         self._join(group)
         with self._host.opening_turn(), self._runner.use() as machine:
@@ -143,8 +143,8 @@ class EventLogs:
     def _open_agreed(self, group: str, limits: Limits, votes: int) -> AgreedLog:
         disk = None
         if (folder := self.folder_of(group)) is not None:
-            clock = self._host.unadjusted_time
-            disk = AgreedDisk(folder, group, lambda count: self._on_written(group, count), clock, self._bell.ring)
+            clock, threads = self._host.unadjusted_time, self._host.file_threads
+            disk = AgreedDisk(folder, group, partial(self._on_written, group), clock, self._bell.ring, threads)
         keep = limits.complete(None if disk is None else disk.folder)
         self._join(group)
         memory = Memory() if disk is None else disk.restore(keep.age)

@@ -97,7 +97,9 @@ class JobsService:
             self.book.close()
             raise
         self.left_out = LeftOut(runtime_of(node))
-        self._syncing = None if path is None else Syncing(path)
+        self._syncing = Syncing(path) if path is not None and isinstance(host, NodeHost) else None
+        if path is not None:
+            host.close_at_kill(self._close_book)
         self.changes = self.outside_puts = self.failures = 0
         """How often jobs of this node have changed, were put by code that is not doing a job, and have failed for
         good."""
@@ -240,6 +242,10 @@ class JobsService:
         if self._machine.silent and not self._is_checking:
             self._is_checking = self.host.spawn(self._check_silent)
         if self.runner.over:
+            self._close_book()
+
+    def _close_book(self) -> None:
+        if not self._is_closed:
             self._is_closed = True
             self.book.close()
             if self._syncing is not None:

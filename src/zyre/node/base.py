@@ -299,10 +299,13 @@ class BaseNode(Offering, Registering, Sends, Services, Hinting):
             self._watch_handlers()
 
     @classmethod
-    def on_host(cls, host: Host, config: NodeConfig) -> Self:
-        """Create a node that does not use the real network. The simulator runs the real node classes in this way."""
+    def on_host(cls, host: Host, config: NodeConfig, *, has_files: bool = False) -> Self:
+        """Create a node that does not use the real network. The simulator runs the real node classes in this way.
+        ``has_files`` says that the host runs, and has the files of an earlier run."""
         node = cls.__new__(cls)
         node._attach(host, config)
+        if has_files:
+            node._resume_kept_jobs()
         return node
 
     # -- groups, connections and settings ------------------------------------------------------------------------

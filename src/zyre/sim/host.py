@@ -6,6 +6,7 @@ goes on, and it can be killed.
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
@@ -29,6 +30,7 @@ from zyre.events import DurableShout, DurableWhisper, Event
 from zyre.roster import Roster
 from zyre.sim.clock import SimAlarm
 from zyre.sim.computer import Box
+from zyre.sim.file_threads import SimFileThreads
 from zyre.sim.network import Network
 from zyre.sim.sending import SimSending
 from zyre.sim.store import SimStore
@@ -58,7 +60,7 @@ class SimHost(Host):
         "_alarm_missed", "_error", "_files", "_on_events", "_scheduler", "before_exit", "box", "doubted_at", "driver",
         "endpoint", "event_queue", "event_reader", "expects_peers", "lifecycle", "machine", "name",
         "owner", "profile", "ready", "resumed_at", "sending", "stalled", "started_at", "stop_with_services",
-        "stopped_at", "store", "transport", "_is_asleep", "_is_waiting",
+        "stopped_at", "store", "transport", "_file_threads", "_is_asleep", "_is_waiting",
     )  # fmt: skip
 
     lifecycle: Lifecycle
@@ -96,6 +98,7 @@ class SimHost(Host):
         """The exception that the node's methods raise after the node has ended: NodeStopped, or NodeKilled after a
         kill."""
         self._files: list[WeakMethod[Callable[[], None]]] = []
+        self._file_threads: SimFileThreads | None = None
         self.doubted_at = {}
         self.event_queue = self.event_reader = SimEventQueue(
             config.limits, scheduler.agenda.now, scheduler.new_parker, self._on_backpressure, self._on_taken
@@ -167,6 +170,7 @@ class SimHost(Host):
             self.transport.close()
         self.lifecycle = Lifecycle.STOPPED
         self._end()
+        self.wait_for_files()
 
     def kill(self) -> None:
         """Kill the node's process, together with the programs that run in it. Peers get no goodbye."""
@@ -180,10 +184,28 @@ class SimHost(Host):
         self._scheduler.end(lambda task: task.home is self)  # last, because programs may use the node in their cleanup
         self.close_files()
 
+    def beside_store(self, ending: str) -> str | None:
+        return None if self.store is None else os.path.join(self.store.folder(), f"store{ending}")
+
+    @property
+    def file_threads(self) -> SimFileThreads:
+        if self._file_threads is None:
+            self._file_threads = SimFileThreads(self._scheduler, self, self.store)
+        return self._file_threads
+
+    def wait_for_files(self) -> None:
+        """Let the services of a stopped node close their files, as a real process does before it exits."""
+        if self._files:
+            self.new_parker().park(0.0)
+        if self._file_threads is not None:
+            self._file_threads.join()
+
     def close_at_kill(self, close: Callable[[], None]) -> None:
         self._files = [*(one for one in self._files if one()), WeakMethod(close)]
 
     def close_files(self) -> None:
+        if self._file_threads is not None:
+            self._file_threads.abandon()
         while self._files:
             if close := self._files.pop()():
                 close()

@@ -1,25 +1,33 @@
-"""A simulated disk for durable messages. Data that was committed survives the end of a node; the rest is lost."""
+"""A simulated disk. Data that was committed survives the end of a node; the rest is lost.
+
+Durable messages are kept in memory, which is fast enough for swarm tests. Services write real files into a temporary
+folder, which is created when the first of them asks for it; see ``zyre.sim.file_threads``.
+"""
 
 from __future__ import annotations
 
+import shutil
+import tempfile
+import weakref
 from collections.abc import Callable
 from typing import Final, TypeAlias
 
 from zyre.core.effects import Discard, Keep, Mark, NotPersisted, Persisted, Restored, StoredMessage
 from zyre.identity import PeerId
 from zyre.sim.clock import Agenda
+from zyre.support.disk.temporary import temporary_place
 
-__all__ = ["SimStore"]
+__all__ = ["COMMIT_DELAY", "SimStore"]
 
 _Written: TypeAlias = Keep | Discard | Mark
 
 #: Time that it takes to commit data, in seconds, as on a hard disk.
-_COMMIT_DELAY: Final = 0.004
+COMMIT_DELAY: Final = 0.004
 
 
 class SimStore:
-    """A simulated disk for the durable messages of a node. ``broken`` is the reason why writes fail, such as a full
-    disk; it is empty while they succeed.
+    """The simulated disk of a node. ``broken`` is the reason why writes fail, such as a full disk; it is empty while
+    they succeed.
     """
 
     def __init__(self, agenda: Agenda) -> None:
@@ -44,14 +52,31 @@ class SimStore:
         """Contents of the messages that were lost when a backup was restored, because the backup did not contain
         them.
         """
+        self._folder = ""
+        self._delete_folder: Callable[[], object] = lambda: None
+
+    @property
+    def has_files(self) -> bool:
+        return bool(self._folder)
+
+    def folder(self) -> str:
+        """Return the real folder for the files of services."""
+        if not self._folder:
+            self._folder = tempfile.mkdtemp(prefix="zyre-sim-", dir=temporary_place())
+            self._delete_folder = weakref.finalize(self, shutil.rmtree, self._folder, ignore_errors=True)
+        return self._folder
+
+    def delete_files(self) -> None:
+        self._delete_folder()
+        self._folder = ""
 
     def back_up(self) -> None:
-        """Copy the committed data."""
+        """Copy the committed messages."""
         self._backup = SimStore(self._agenda)
         self._backup._copy_from(self)
 
     def restore_backup(self) -> None:
-        """Replace the data of a closed store with the last backup, or with nothing if there is none."""
+        """Replace the messages of a closed store with the last backup, or with nothing if there is none."""
         before = self.contents()
         self._copy_from(self._backup or SimStore(self._agenda))
         self.overwritten |= before - self.contents()
@@ -89,7 +114,7 @@ class SimStore:
         self._queue.append(effect)
         if len(self._queue) == 1:
             life = self._epoch
-            self._agenda.at(self._agenda.now() + _COMMIT_DELAY, lambda: self._commit() if life == self._epoch else None)
+            self._agenda.at(self._agenda.now() + COMMIT_DELAY, lambda: self._commit() if life == self._epoch else None)
 
     def flush(self) -> None:
         """Commit all queued writes, and close the store."""

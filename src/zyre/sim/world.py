@@ -170,8 +170,8 @@ class World:
         grant: Grant = PAIRED,
         open: bool = False,
     ) -> SimNode:
-        """Add a node, by default on a computer of its own. With ``store``, it has a simulated disk for durable
-        messages. With another ``grant``, it is a stranger or a friend of the paired nodes.
+        """Add a node, by default on a computer of its own. With ``store``, it has a simulated disk. With another
+        ``grant``, it is a stranger or a friend of the paired nodes.
         """
         profile = NodeProfile.make(
             identity or self.new_identity(),
@@ -238,10 +238,11 @@ class World:
         """Start a node again after it has stopped or died, on its computer. It also gets its former TCP port, unless
         another node has taken this port.
 
-        If ``same_identity`` is true, the node keeps its identity and its stored messages. Otherwise it gets a new
-        identity, and an empty message store if it had one. ``behind`` simulates a wrong date: at this start, the
-        computer's date is that many seconds in the past.
+        If ``same_identity`` is true, the node keeps its identity and its disk. Otherwise it gets a new identity, and an
+        empty disk if it had one. ``behind`` simulates a wrong date: at this start, the computer's date is that many
+        seconds in the past.
         """
+        node.host.wait_for_files()
         self.turn_on(node.box)
         profile, port = node.host.profile, node.transport.tcp_port
         again = self.node(
@@ -310,10 +311,13 @@ class World:
         return self.scheduler.spawn(name, function, *arguments, home=None if on is None else on.host)
 
     def close(self) -> None:
-        """End all simulated programs that still wait, and close their stores."""
+        """End all simulated programs that still wait, and delete the files of the simulated disks."""
         self.scheduler.end()
         for node in self.nodes:
             node.host.close_files()
+        for node in self.nodes:
+            if node.host.store is not None:
+                node.host.store.delete_files()
 
     # -- faults --------------------------------------------------------------------------------------------------
 

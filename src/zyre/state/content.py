@@ -520,7 +520,8 @@ class Content:
         from zyre.services.storage.file_pair import FilePair
 
         with self._opening:
-            file = ContentFile(path, KIND, VERSION, self.group, partial(self._whole, self._sync.replica))
+            whole = partial(self._whole, self._sync.replica)
+            file = ContentFile(path, KIND, VERSION, self.group, whole, threads=self._host.file_threads)
             earlier, automatic = self._file, self._automatic_file
             if earlier is not None and earlier.path == file.path:
                 return
@@ -547,7 +548,6 @@ class Content:
                 if not is_new:
                     file.rewrite()
                 file.start()
-                self._host.close_at_kill(file.close)
                 if is_automatic:
                     self._automatic_file = file
                 elif automatic is not None:

@@ -36,6 +36,7 @@ from zyre.services.storage.file_names import file_name
 from zyre.services.storage.record_file import SYNC_INTERVAL
 from zyre.support.disk.checked_entries import Damage, packed, read_entries
 from zyre.support.disk.damage import report_damage, set_aside
+from zyre.support.disk.file_threads import REAL_THREADS, FileThreads
 from zyre.support.disk.syncing import sync
 
 __all__ = ["AgreedDisk"]
@@ -78,8 +79,9 @@ class AgreedDisk(LogFiles):
         on_written: Callable[[int], object],
         clock: Callable[[], float] = time.monotonic,
         on_failed: Callable[[], object] = lambda: None,
+        threads: FileThreads = REAL_THREADS,
     ) -> None:
-        super().__init__(folder / f"{file_name(group)}.agreed", "zyre agreed log 1", group, "agreed", clock)
+        super().__init__(folder / f"{file_name(group)}.agreed", "zyre agreed log 1", group, "agreed", clock, threads)
         self.memory = Memory()
         self._on_written, self._on_failed = on_written, on_failed
         self._restored_bytes = 0
@@ -289,7 +291,7 @@ class AgreedDisk(LogFiles):
     def _save_places(self) -> None:
         """Save the positions of named readers. Each position costs a sync of its own, so this happens at most once in
         ``SYNC_INTERVAL``."""
-        now = time.monotonic()
+        now = self._threads.now()
         if now < self._places_at + SYNC_INTERVAL and not self._over:
             self._wake()  # save them after the next interval
             return

@@ -22,6 +22,7 @@ from zyre.services.storage.record_file import APPEND, RecordFile, is_later_versi
 from zyre.support.disk.busy_files import replace_file
 from zyre.support.disk.checked_entries import Damage, packed, read_entries
 from zyre.support.disk.damage import keep_copy, report_damage, resembles
+from zyre.support.disk.file_threads import REAL_THREADS, FileThreads
 from zyre.support.disk.syncing import create_private, sync, sync_folder
 from zyre.support.disk.textfiles import user_path
 
@@ -55,12 +56,13 @@ class ContentFile(RecordFile):
         name: str,
         content: Callable[[], Sequence[bytes]],
         repeats: bool = False,
+        threads: FileThreads = REAL_THREADS,
     ) -> None:
         if not os.fspath(path):
             raise InvalidConfig("store= is the path of a file, not an empty text")
         # Resolve symbolic links, so that compaction replaces the file and not a link to it.
         self.path = os.path.realpath(user_path(path))
-        super().__init__(f"the store {self.path}", f"{self.path}.lock", "zyre-content")
+        super().__init__(f"the store {self.path}", f"{self.path}.lock", "zyre-content", threads=threads)
         self.rescued: list[bytes] = []
         """The readable entries that ``open`` has found after the first damaged one."""
         self._kind, self._name = kind, name.replace("\n", " ")

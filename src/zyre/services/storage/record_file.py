@@ -26,7 +26,7 @@ from typing import Final
 from zyre.errors import StoreError
 from zyre.process.forks import abandon_in_child
 from zyre.support.disk.checked_entries import packed, read_entries
-from zyre.support.disk.file_threads import start_file_thread
+from zyre.support.disk.file_threads import REAL_THREADS, FileThreads, Joinable
 from zyre.support.disk.filelock import lock
 from zyre.support.disk.syncing import sync
 from zyre.support.disk.textfiles import make_folder_of
@@ -59,7 +59,14 @@ class RecordFile:
     _effect = "and is behind until it can"
     """The effect of an error, for the log message."""
 
-    def __init__(self, about: str, lock_path: str | os.PathLike[str], thread: str, idle: float | None = None) -> None:
+    def __init__(
+        self,
+        about: str,
+        lock_path: str | os.PathLike[str],
+        thread: str,
+        idle: float | None = None,
+        threads: FileThreads = REAL_THREADS,
+    ) -> None:
         self.failure = ""
         """The reason why the latest records could not be written to the disk, or "" if there is no error."""
         self.attempts = 0
@@ -78,14 +85,15 @@ class RecordFile:
         self._closed_sizes: dict[str, int] = {}
         """The file sizes that earlier runs have recorded in the lock file; see ``_sizes``."""
         self._lock = -1
-        self._new_records = threading.Event()
-        self._hurry = threading.Event()
+        self._threads = threads
+        self._new_records = threads.new_event()
+        self._hurry = threads.new_event()
         self._is_busy = self._over = False
         self._is_closed = False
         """Whether the lock was released, so that another node may use the files."""
         self._has_thread = False
         """Whether a thread uses the file. If so, this thread also closes it."""
-        self._thread: threading.Thread | None = None
+        self._thread: Joinable | None = None
 
     # -- opening -----------------------------------------------------------------------------------------------------
 
@@ -143,7 +151,7 @@ class RecordFile:
         if self._over:  # the node has stopped in the meantime
             self._end()
         else:
-            self._thread = start_file_thread(self._run, self._thread_name)
+            self._thread = self._threads.start(self._run, self._thread_name, self._end)
 
     # -- writing -----------------------------------------------------------------------------------------------------
 
@@ -237,7 +245,8 @@ class RecordFile:
             is_over = self._over
             self._begun += 1
             try:
-                self._save()
+                with self._threads.saving():
+                    self._save()
             except Exception as error:
                 # Catch unexpected errors too, because this thread must survive to try again.
                 self._fail(error)

@@ -10,11 +10,51 @@ import threading
 import time
 import weakref
 from collections.abc import Callable
-from typing import Final
+from contextlib import AbstractContextManager, nullcontext
+from typing import Final, Protocol
 
-__all__ = ["join_at_exit", "start_file_thread", "wait_for_file_threads"]
+__all__ = ["REAL_THREADS", "FileThreads", "Joinable", "join_at_exit", "start_file_thread", "wait_for_file_threads"]
 
 _threads: Final[weakref.WeakSet[threading.Thread]] = weakref.WeakSet()
+
+
+class _Event(Protocol):
+    def is_set(self) -> bool: ...
+    def set(self) -> None: ...
+    def clear(self) -> None: ...
+    def wait(self, timeout: float | None = None) -> bool: ...
+
+
+class Joinable(Protocol):
+    """A real or simulated thread."""
+
+    def join(self, timeout: float | None = None) -> None: ...
+
+
+class FileThreads:
+    """The threads and clocks of the code that stores a node's data. The simulator has a subclass, with which the same
+    code runs in virtual time."""
+
+    def new_event(self) -> _Event:
+        return threading.Event()
+
+    def start(self, work: Callable[[], object], name: str, abandon: Callable[[], None]) -> Joinable:
+        """Call ``work`` in a new thread. If a simulated process is killed, ``abandon`` must close the thread's files,
+        as the operating system does for a real one."""
+        return start_file_thread(work, name)
+
+    def saving(self) -> AbstractContextManager[None]:
+        """Return a context manager that the thread enters for each attempt to write and sync. May raise OSError."""
+        return nullcontext()
+
+    def now(self) -> float:
+        return time.monotonic()
+
+    def date(self) -> float:
+        return time.time()
+
+
+REAL_THREADS: Final = FileThreads()
 
 
 def start_file_thread(work: Callable[[], object], name: str) -> threading.Thread:

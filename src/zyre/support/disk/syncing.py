@@ -5,7 +5,9 @@ from __future__ import annotations
 import errno
 import os
 import stat
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Final
 
@@ -22,6 +24,7 @@ __all__ = [
     "set_owner",
     "sync",
     "sync_folder",
+    "without_syncs",
     "write_file",
 ]
 
@@ -30,9 +33,23 @@ UNSUPPORTED: Final = frozenset((errno.EINVAL, errno.ENOSYS, errno.ENOTSUP, errno
 _CREATE: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY", 0)
 _PRIVATE: Final = 0o600
 
+_skips_syncs: Final = ContextVar("skips_syncs", default=False)
+
+
+@contextmanager
+def without_syncs() -> Iterator[None]:
+    """Let ``sync`` do nothing in this thread. A simulated disk must not wait for the real one."""
+    token = _skips_syncs.set(True)
+    try:
+        yield
+    finally:
+        _skips_syncs.reset(token)
+
 
 def sync(descriptor: int) -> None:
     """Sync a file to the disk. On macOS, fsync alone leaves data in the disk's cache."""
+    if _skips_syncs.get():
+        return
     try:
         from fcntl import F_FULLFSYNC, fcntl  # type: ignore[attr-defined,unused-ignore]
 
