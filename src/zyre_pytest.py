@@ -40,6 +40,13 @@ def lan(request: pytest.FixtureRequest) -> Iterator[Lan]:
     network.close()
 
 
+@pytest.hookimpl(trylast=True)
+def pytest_runtest_call(item: pytest.Item) -> None:
+    """After a test has passed, let it fail if no code has handled an exception in its simulated network."""
+    if (network := getattr(item, _LAN, None)) is not None:
+        network.check()
+
+
 # Not ``wrapper=True``, which pluggy knows only since 1.2: this plugin is loaded in every pytest run of the environment.
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any]:

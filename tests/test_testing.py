@@ -87,10 +87,14 @@ async def never_run(node):
     raise AssertionError("it runs")
 
 
-def test_coroutine_program_is_refused(alice, lan):
-    for program in (never_run, partial(never_run, alice), never_run(alice)):
-        with pytest.raises(zyre.UsageError, match=r"def program\(node\)"):
-            lan.spawn(program)
+def test_coroutine_program_needs_an_async_node(alice, lan):
+    with pytest.raises(zyre.UsageError, match=r"lan.async_node\('alice'\)"):
+        lan.spawn(partial(never_run, alice))
+    with pytest.raises(zyre.UsageError, match=r"lan.spawn\(program, node\)"):
+        lan.spawn(never_run(alice))
+    lan.spawn(lambda: never_run(alice))
+    with pytest.raises(zyre.UsageError, match="async_node"):
+        lan.run_for(1)
 
 
 # -- programs belong to the process of a node --------------------------------------------------------------------------

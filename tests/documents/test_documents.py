@@ -66,6 +66,7 @@ def test_no_edit_is_lost_if_a_function_that_observes_fails(lan, error):
     def fail(event):
         raise error
 
+    lan.allow(ValueError, RuntimeError)
     one, two = lan.node("alice").document("notes"), lan.node("bob").document("notes")
     two["text"].observe(fail)
     two.observe(fail)

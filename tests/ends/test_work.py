@@ -294,6 +294,7 @@ def test_values_that_keep_arriving_do_not_keep_the_node_from_ending(lan, nodes):
 
 
 def test_a_callback_that_raises_still_gets_the_rest(lan, nodes):
+    lan.allow(ZeroDivisionError)
     got = []
     nodes[0].subscribe("orders", lambda order: (lan.sleep(1), got.append(order), 1 / 0))
     with nodes[0] as node:
@@ -408,6 +409,7 @@ def test_a_script_without_a_worker_fails(lan, nodes):
 
 
 def test_a_job_that_fails_during_the_end_is_named(lan, nodes):
+    lan.allow(ZeroDivisionError)
     node, peer = nodes
     lan.spawn(peer.jobs("RENDER").work, lambda job: 1 / 0, on=peer)
     with pytest.raises(zyre.Unfinished, match="1 job that failed"), node:

@@ -126,6 +126,7 @@ def test_pages_get_each_value_in_its_form(lan):
 
 
 def test_a_callback_gets_old_and_new_records_and_goes_on_after_a_failure(lan, caplog):
+    lan.allow(zyre.PayloadError)
     writer, log = lan.node("alice").eventlog("SCORES"), lan.node("bob").eventlog("SCORES", Goal)
     writer.append(Goal(1))
     lan.run_for(3)

@@ -159,6 +159,7 @@ def test_a_delayed_job_waits_and_can_be_cancelled(lan, queue):
 
 
 def test_a_periodic_job_survives_failures_and_ends_when_cancelled(lan, queue):
+    lan.allow(OSError)
     calls = record(lan, fails=lambda x: len(calls) == 2)
     lan.settle()
     ticket = queue(square, every=20, tries=1).put(2)

@@ -101,6 +101,7 @@ class TestOnePeer:
         ],
     )
     def test_exceptions_of_a_service_arrive_as_text(self, lan, error, kind, text, caplog):
+        lan.allow(pytest.fail.Exception)
         alice, bob = pair(lan)
 
         @bob.service("fail")
@@ -449,6 +450,7 @@ class TestLimits:
         assert alice.request(bob, "echo", "two").content == (b"two",)
 
     def test_garbage_is_counted(self, lan):
+        lan.allow(zyre.PayloadError)
         alice, bob = pair(lan)
         bob.service("add")(add)
         for frame in (MAGIC, MAGIC + b"\x09" + bytes(8), MAGIC + b"\x01" + bytes(8)):

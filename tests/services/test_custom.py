@@ -103,6 +103,7 @@ def nodes(lan):
 
 
 def test_a_service_runs_on_nodes(lan, nodes, caplog):
+    lan.allow(RuntimeError)
     alice, bob = nodes
     here = start(alice, Notes(), "TALK")
     assert "TALK" in alice.groups

@@ -24,9 +24,9 @@ GROUP = "ROOM"
 
 
 class Room:
-    def __init__(self, lan, links, **options):
+    def __init__(self, lan, links, store=True, **options):
         self.lan, self.links = lan, links
-        self.nodes = [lan.node(name, groups=[GROUP], store=True, **options) for name in "abc"]
+        self.nodes = [lan.node(name, groups=[GROUP], store=store, **options) for name in "abc"]
         lan.run_for(3)
 
     def begin(self, is_ready=lambda: True):
@@ -187,7 +187,7 @@ def test_a_replay_asks_the_same_questions(lan, monkeypatch, tmp_path):
     monkeypatch.setattr(DeliveryReports, "probe", lambda part, peer: asked.append(part) or probe(part, peer))
     room = Room(lan, SlowLinks(monkeypatch, 40_000))
     simulated = record(lan.world, "recorded", tmp_path / "journal", groups=[GROUP])
-    node = room.nodes[2] = lan._node_of(simulated)
+    node = room.nodes[2] = lan._node_of(simulated, zyre.Node)
     finish(lan, newcomer(room, state, 2, 200_000)[1])
     write(room, state(node), 80, 10)
     simulated.recorder.close()
@@ -198,7 +198,7 @@ def test_a_replay_asks_the_same_questions(lan, monkeypatch, tmp_path):
 
 
 def test_a_long_timeout_of_stop_lets_the_last_writes_cross_without_a_warning(lan, monkeypatch, caplog):
-    writer, reader, _ = Room(lan, SlowLinks(monkeypatch, 40_000)).nodes
+    writer, reader, _ = Room(lan, SlowLinks(monkeypatch, 40_000), store=False).nodes  # a store would keep the writes
     written, read = writer.state(GROUP), reader.state(GROUP)
     lan.run_for(3)
     written.update({str(number): Random(number).randbytes(30_000) for number in range(10)})

@@ -7,7 +7,7 @@ all code above this interface runs on both.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Protocol, TypeGuard
@@ -522,6 +522,25 @@ class Host(ABC):
     def close_at_kill(self, close: Callable[[], None]) -> None:
         """Register the function that closes a real file. When a simulated process is killed, the simulation calls it,
         because no operating system closes the files of that process."""
+        return
+
+    def call_in_own_loop(self, job: Callable[[], object]) -> None:
+        """Call a function in the event loop of a simulated process. A real ``AsyncNode`` has no loop of its own, but
+        takes the one that starts it."""
+        return
+
+    def note_raised(
+        self, error: BaseException, place: str, awaited_as: Hashable = None, cause: Hashable = None
+    ) -> None:
+        """Note an exception of the program's own code that zyre has caught. In a simulation, it fails the test.
+
+        ``place`` names that code. If a caller may still get the exception, pass a key ``awaited_as``; ``note_handled``
+        withdraws the exception on any node. If ``error`` only reports an earlier one, ``cause`` is that one's key.
+        """
+        return
+
+    def note_handled(self, awaited_as: Hashable) -> None:
+        """Note that the outcome of a call or job has reached its caller; see ``note_raised``."""
         return
 
     # -- receivers of events --------------------------------------------------------------------------

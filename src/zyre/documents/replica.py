@@ -70,14 +70,21 @@ def blank_update(writer: int, count: int) -> bytes:
 class DocReplica:
     """Implements zyre.documents.machine.Replica for a document of pycrdt. Only one thread may use it, except for
     ``note_change``. ``on_edit`` is called with each edit of the program, or with several edits together.
-    ``initial`` is the initial text, if this node has just inserted one."""
+    ``initial`` is the initial text, if this node has just inserted one. ``on_error`` gets the exceptions of
+    observers."""
 
-    def __init__(self, document: SharedDoc, on_edit: Callable[[bytes], None], initial: str = "") -> None:
+    def __init__(
+        self,
+        document: SharedDoc,
+        on_edit: Callable[[bytes], None],
+        initial: str = "",
+        on_error: Callable[[Exception, str], object] = lambda error, place: None,
+    ) -> None:
         self._document = document
         self._initial_writer = _writer_of(initial) if initial else None
         self._copy: pycrdt.Doc[Any] = pycrdt.Doc()
         self._copy.apply_update(document.get_update())
-        self._on_edit = on_edit
+        self._on_edit, self._on_error = on_edit, on_error
         self._subscription = self._copy.observe(self._changed)
         self._is_edit = False
         self._changes: deque[bytes] = deque()
@@ -158,8 +165,9 @@ class DocReplica:
         try:
             with self._document.new_transaction():
                 self._document.apply_update(update)
-        except ExceptionGroup:
+        except ExceptionGroup as errors:
             _log.exception("a function that observes a document failed")
+            self._on_error(errors, "a function that observes a document")
 
     def apply_and_return_new(self, update: bytes) -> list[bytes]:
         """Like ``apply``. Returns the edits that were new."""

@@ -265,7 +265,7 @@ class Documents:
                 initial = initial if document.is_empty else ""
                 if initial:
                     document.apply_update(first_update(initial))
-                replica = DocReplica(document, partial(self._send_edit, name), initial)
+                replica = DocReplica(document, partial(self._send_edit, name), initial, self._host.note_raised)
 
                 def on_change(event: TransactionEvent) -> None:
                     replica.note_change(event.update)

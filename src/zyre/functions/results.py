@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from functools import wraps
 from typing import Any, Final
 
-from zyre.errors import CallError, PayloadError
+from zyre.errors import CallError, PayloadError, PeerError
 from zyre.services.ending import End, Rest, Steps, Work, counted
 from zyre.services.runtime import ServiceNode, runtime_of
 
@@ -48,6 +48,7 @@ class UnseenErrors:
         self.kept: dict[int, str] = {}
         """The first error of each result that still exists, by the result's ``id``."""
         self._dropped, self._last_dropped = 0, ""
+        self._host = runtime_of(node).host
         runtime_of(node).last_messages.add_work(Work.CALLS, self._rest)
 
     def drop(self, key: int) -> None:
@@ -56,9 +57,11 @@ class UnseenErrors:
             self._dropped, self._last_dropped = self._dropped + 1, error
             # The end of a server may be months away.
             _log.error("the program has discarded the results of a call to all providers, and one failed: %s", error)
+            self._host.note_raised(PeerError(error), "a call to all providers", id(self))
 
     def _rest(self, end: End) -> Steps:
         # A result that still exists may be used after the end, and then raises by itself.
+        self._host.note_handled(id(self))
         while self._dropped:
             yield Rest(f"{counted(self._dropped, 'call')} to all providers ({self._last_dropped})", None, 0.0)
 

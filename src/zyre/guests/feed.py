@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from zyre.core.host import Host, Parker
+from zyre.core.host import Host, Parker, ThreadKilled
 from zyre.core.newest.wire import is_skippable
 from zyre.events import Event, Gap, Shout, Whisper
 from zyre.identity import PeerId
@@ -130,7 +130,7 @@ class EventFeed:
             if entry is not None:
                 for listener in entry.listeners:
                     if listener.uuid != entry.excluded:
-                        _call(listener, entry.event)
+                        _call(self._host, listener, entry.event)
             elif not parker.park(_IDLE_TIMEOUT) and self._ends():
                 return
 
@@ -142,11 +142,14 @@ class EventFeed:
             return not self._runs
 
 
-def _call(listener: Listener, event: Event) -> None:
+def _call(host: Host, listener: Listener, event: Event) -> None:
     function = listener.on_event
     if function is None:
         return
     try:
         function(event)
-    except BaseException:  # even SystemExit, because the thread serves all guests of the node
+    except ThreadKilled:
+        raise
+    except BaseException as error:  # even SystemExit, because the thread serves all guests of the node
         _log.exception("the function of a guest failed for %r", event)
+        host.note_raised(error, "the function of a guest")

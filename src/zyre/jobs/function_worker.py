@@ -146,5 +146,6 @@ class _Worker:
                 job.interrupt()  # Ctrl-C and systemd also kill the function's subprocesses
             elif isinstance(error, ServiceError):
                 job.fail(f"{error.kind}: {error.text}", retry=error.kind not in _FINAL_ERRORS)
+                self._calls.host.note_raised(error, f"the job {job.id}", job.id, (self._calls.identity, inquiry.id))
             else:  # the node is stopping, or is at its limit of open calls
                 self._refused.append(job)

@@ -86,6 +86,7 @@ class Job(Content):
         except UsageError as error:
             self._refusal = error
             raise
+        self._group.service.host.note_handled(self.id)  # another try has made up for the earlier failures
         return self._end(Outcome.DONE, content)
 
     def fail(self, reason: object, *, retry: bool = True) -> bool:

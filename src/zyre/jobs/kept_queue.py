@@ -98,6 +98,11 @@ class KeptQueue:
             raise StoreError(f"at {self.keeper!r}: {reply.why}")
         return reply
 
+    def note_seen(self, pending: Pending) -> None:
+        """Note that the program gets the job in a keeper's reply; see ``Host.note_handled``."""
+        if (reply := pending.reply) is not None and reply.rows and reply.rows[0].state >= State.DONE:
+            self._host.note_handled(id_of(reply.queue, reply.rows[0].number))
+
     def why_silent(self) -> str:
         meant = [peer for peer in self._host.roster if self.keeper in (peer.uuid, peer.name)]
         if not meant:
@@ -135,6 +140,7 @@ class _KeptJob:
         if not rows:
             raise JobFailed(self.id, NOT_LISTED)
         if pending.result is None:
+            queue.note_seen(pending)
             raise JobCancelled(self.id) if rows[0].state == State.CANCELLED else JobFailed(self.id, rows[0].reason)
         assert pending.peer is not None
         return result_of(pending.result, pending.peer, rows[0].worker)
@@ -151,6 +157,7 @@ class _KeptJob:
     async def info(self, in_task: bool) -> JobInfo | None:
         pending = await self._inquire(Action.DESCRIBE, in_task)
         reply = self._queue.check(pending)
+        self._queue.note_seen(pending)
         return info_of(pending.peer, reply.queue, reply.rows[0]) if reply.rows and pending.peer else None
 
     async def cancel(self, in_task: bool) -> bool:

@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from zyre.identity import PeerId
     from zyre.jobs.all_jobs import Answers, Survey
     from zyre.jobs.schedule import Options
+    from zyre.jobs.wire import Row
     from zyre.jobs.worker import Task
 
 __all__ = ["GroupJobs", "JobsService"]
@@ -98,8 +99,7 @@ class JobsService:
             raise
         self.left_out = LeftOut(runtime_of(node))
         self._syncing = Syncing(path) if path is not None and isinstance(host, NodeHost) else None
-        if path is not None:
-            host.close_at_kill(self._close_book)
+        host.close_at_kill(self._close_book)
         self.changes = self.outside_puts = self.failures = 0
         """How often jobs of this node have changed, were put by code that is not doing a job, and have failed for
         good."""
@@ -509,14 +509,14 @@ class GroupJobs:
         with self._use():
             rows = self.service.read(lambda book: list(book.rows(self.group, after, count, state)))
             rows = list(map(self._section.issuer.explain, rows))
-        return [info_of(self.service.own, self.queue, row) for row in rows]
+        return [self._info_of(row) for row in rows]
 
     def info(self, number: int) -> JobInfo | None:
         """Return one job of this node."""
         with self._use():
             row = self.service.read(lambda book: book.row(self.group, number))
             row = row and self._section.issuer.explain(row)
-        return None if row is None else info_of(self.service.own, self.queue, row)
+        return None if row is None else self._info_of(row)
 
     def take_changes(self, watcher: Watcher) -> list[JobInfo]:
         """Return the next jobs that have changed, for one reader of ``Jobs.changes``. Jobs that have been removed from
@@ -524,7 +524,13 @@ class GroupJobs:
         with self._use():
             numbers = watcher.take()
             rows = self.service.read(lambda book: [book.row(self.group, number) for number in numbers])
-        return [info_of(self.service.own, self.queue, row) for row in rows if row is not None]
+        return [self._info_of(row) for row in rows if row is not None]
+
+    def _info_of(self, row: Row) -> JobInfo:
+        info = info_of(self.service.own, self.queue, row)
+        if row.state == State.FAILED:
+            self.service.host.note_handled(info.id)
+        return info
 
     def count(self, state: int) -> int:
         """Return the number of jobs of this node in a state."""

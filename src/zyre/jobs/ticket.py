@@ -141,6 +141,7 @@ class Ticket(Hinting):
 
     def _take(self) -> Result:
         if isinstance(self._outcome, JobFailed):
+            self._group.service.host.note_handled(self.id)
             raise self._outcome
         assert self._outcome is not None
         return self._outcome

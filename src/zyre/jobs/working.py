@@ -91,6 +91,7 @@ def _report_error(job: Job, error: BaseException, outer: BaseException | None) -
         job.interrupt(error)
     else:
         job.fail(error)
+        job.group.service.host.note_raised(error, f"the job {job.id}", job.id)
     return True
 
 

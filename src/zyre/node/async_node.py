@@ -79,7 +79,8 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         self._interrupted: deque[tuple[Event, list[Callable[..., object]]]] = deque()
         """Events for which the reading task was cancelled in a handler, each with the handlers that were not called
         yet."""
-        self._parked: set[AsyncParker] = set()
+        self._parked: dict[AsyncParker, None] = {}
+        host.call_in_own_loop(lambda: self._serve_in(new_runner()))
 
     # -- lifecycle -------------------------------------------------------------------------------------------------
 
@@ -385,14 +386,14 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
         """Wait until there is an event, until the node stops, or for ``timeout`` seconds."""
         self._follow_loop()
         event_queue, parker = self._host.event_queue, parker or new_async_parker()
-        self._parked.add(parker)
+        self._parked[parker] = None
         woken = True
         try:
             if not await self._host.wait_in_task(parker, timeout) and event_queue.park(parker.wake):
                 woken = False
                 woken = await parker.park(event_queue.poll_timeout(timeout))
         finally:
-            self._parked.discard(parker)
+            self._parked.pop(parker, None)
             if not woken:
                 event_queue.unpark(parker.wake)
 

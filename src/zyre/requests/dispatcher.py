@@ -417,6 +417,8 @@ class Calls:
                 self.counts["late" if inquiry is None else "answered"] += 1
                 if inquiry is not None:
                     inquiry.wake()
+                    if type(message) is Fault:
+                        self.host.note_handled((self.identity, message.id))
         elif isinstance(message, (Item, End)):
             self.streams.on_item(event.peer, message, event.content[1:])
         elif isinstance(message, Credit):
@@ -740,6 +742,7 @@ class Calls:
     def failure(self, job: Job, error: BaseException) -> tuple[bytes, ...]:
         """The reply for a service that has raised ``error``. It contains the text of the exception; only this node logs
         the traceback."""
+        self._note_raised(job, error)
         if isinstance(error, Failure):
             return (encode_fault(Fault(job.id, Reason.RAISED, error.kind, error.text, error.traceback)),)
         with suppress(Exception):  # ``logging`` raises ValueError if the service has closed standard error
@@ -750,6 +753,16 @@ class Calls:
         # Shorten these texts in the middle.
         text = without_middle(text_of(error)) if isinstance(error, ServiceError) else text_of(error)
         return (encode_fault(Fault(job.id, Reason.RAISED, type(error).__name__, text)),)
+
+    def _note_raised(self, job: Job, error: BaseException) -> None:
+        if isinstance(error, Failure):  # a deliberate reply, unless it only carries the traceback of its cause
+            if not error.traceback or error.__cause__ is None:
+                return
+            error = error.__cause__
+        self.host.note_raised(error, f"the function {job.service.name!r}", call := (job.request.peer, job.id))
+        caller = self.find_caller(job.request.peer)
+        if caller is not None and caller.via is not None and job.is_wanted():  # a guest has no node that could note it
+            self.host.note_handled(call)
 
     def done(self, job: Job, outcome: str) -> None:
         """Record the end of a request, so that the next one can run. Worker threads check for the next request

@@ -107,6 +107,7 @@ class Streams:
         stream = self._incoming.get((peer, fault.id))
         if stream is not None:
             stream.on_fault(fault)
+            self._calls.host.note_handled((self._calls.identity, fault.id))
         return stream is not None
 
     def on_repeated_offer(self, peer: PeerId, id: int) -> None:

@@ -221,6 +221,7 @@ class Callback[T]:
             return
         advice = ". To end the program, call node.stop()" if isinstance(error, SystemExit) else ""
         _log.error("the callback %s for %s has failed%s", self.definition, self._what, advice, exc_info=error)
+        self._host.note_raised(error, f"the callback {self.definition}")
 
     def _rest(self, end: End) -> Steps:
         """Wait for the function to process the items that have arrived. A closing node then closes the callback."""

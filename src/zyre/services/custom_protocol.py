@@ -98,11 +98,12 @@ class Exchange:
         with self._services.used():
             try:
                 function(*arguments)
-            except Exception:
+            except Exception as error:
                 if self._services.is_strict:
                     raise
                 name = getattr(function, "__qualname__", self.name)
                 _log.exception("%s has failed in the group %r; the service goes on", name, self.group)
+                self._services.on_error(error, name)
 
     # -- the node's side ---------------------------------------------------------------------------------------------
 
@@ -173,18 +174,25 @@ class Exchange:
 
 class CustomServices(GroupMachine[Exchange]):
     """All services that the program of the node ``own`` has defined. ``clock`` returns the time. With ``is_strict``,
-    errors in their methods are raised, and not only logged. ``hint`` names unpaired nodes."""
+    errors in their methods are raised, and not only logged. ``hint`` names unpaired nodes. ``on_error`` gets each
+    logged error."""
 
     service = CUSTOM
     has_items = True
     kind = "protocol"
 
     def __init__(
-        self, own: PeerId, clock: Callable[[], float], *, is_strict: bool = False, hint: PairingHint | None = None
+        self,
+        own: PeerId,
+        clock: Callable[[], float],
+        *,
+        is_strict: bool = False,
+        hint: PairingHint | None = None,
+        on_error: Callable[[Exception, str], object] = lambda error, method: None,
     ) -> None:
         super().__init__()
         self.own, self.clock, self.is_strict = own, clock, is_strict
-        self._hint = hint
+        self._hint, self.on_error = hint, on_error
         self.names: dict[PeerId, str] = {}
         """The names of all peers."""
         self._user = 0

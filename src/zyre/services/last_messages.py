@@ -259,8 +259,9 @@ class LastMessages:
                 function(min(_MAX_DELAY_PER_SERVICE, max(0.0, deadline - now())))
             except NodeStopped:  # another thread has stopped the node
                 break
-            except Exception:
+            except Exception as error:
                 _log.exception("the last messages of a service were not sent")
+                self._host.note_raised(error, "the end of the node")
 
     def _settle(self, end: End, *, keeps: bool) -> Exception | None:
         """Return the error that an orderly end raises. With ``keeps``, it stays for another caller."""

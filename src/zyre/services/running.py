@@ -34,7 +34,8 @@ class _Services:
         """Held while a service starts or stops, so that no thread leaves a group while another one is starting a
         service in it."""
         self.running: list[_Started] = []
-        self.machine = CustomServices(node.uuid, self.host.unadjusted_time, hint=PairingHint(node, CustomServices.kind))
+        hint = PairingHint(node, CustomServices.kind)
+        self.machine = CustomServices(node.uuid, self.host.unadjusted_time, hint=hint, on_error=self.host.note_raised)
         self.limit = self.machine.limit = GroupLimit(node, "zyre.services.start")
         self.runner = Runner(self.host, self.machine, self._after)
         runtime_of(node).last_messages.add(self.runner.send_rest)

@@ -7,13 +7,13 @@ goes on, and it can be killed.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from itertools import batched
 from random import Random
-from typing import Final
+from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakMethod
 
 from zyre.core.beacon import Source
@@ -25,7 +25,7 @@ from zyre.core.newest.slots import Slots
 from zyre.core.node import NodeMachine
 from zyre.core.profile import NodeProfile
 from zyre.core.subscriptions import Subscriber, chained
-from zyre.errors import NetworkError, NodeNotStarted, NodeStopped
+from zyre.errors import NetworkError, NodeNotStarted, NodeStopped, UsageError
 from zyre.events import DurableShout, DurableWhisper, Event
 from zyre.roster import Roster
 from zyre.sim.clock import SimAlarm
@@ -38,6 +38,11 @@ from zyre.sim.tasks import SimParker, TaskScheduler
 from zyre.sim.transport import SimTransport
 from zyre.sim.unread_events import SimEventQueue
 from zyre.statistics import Statistics
+from zyre.support.event_loop import simulated_process
+from zyre.support.system.callers import current_task
+
+if TYPE_CHECKING:
+    from zyre.sim.event_loop import SimLoop
 
 __all__ = ["NodeKilled", "SimHost"]
 
@@ -58,7 +63,7 @@ class SimHost(Host):
 
     __slots__ = (
         "_alarm_missed", "_error", "_files", "_on_events", "_scheduler", "before_exit", "box", "doubted_at", "driver",
-        "endpoint", "event_queue", "event_reader", "expects_peers", "lifecycle", "machine", "name",
+        "endpoint", "event_queue", "event_reader", "expects_peers", "lifecycle", "loop", "machine", "name",
         "owner", "profile", "ready", "resumed_at", "sending", "stalled", "started_at", "stop_with_services",
         "stopped_at", "store", "transport", "_file_threads", "_is_asleep", "_is_waiting",
     )  # fmt: skip
@@ -99,6 +104,8 @@ class SimHost(Host):
         kill."""
         self._files: list[WeakMethod[Callable[[], None]]] = []
         self._file_threads: SimFileThreads | None = None
+        self.loop: SimLoop | None = None
+        """The event loop of the process, if its node is an ``AsyncNode``."""
         self.doubted_at = {}
         self.event_queue = self.event_reader = SimEventQueue(
             config.limits, scheduler.agenda.now, scheduler.new_parker, self._on_backpressure, self._on_taken
@@ -142,6 +149,7 @@ class SimHost(Host):
 
     def start(self) -> None:
         """Start the node. A second call does nothing."""
+        self._require_simulated_caller()
         if self.lifecycle is Lifecycle.STOPPED:
             raise self._error("start")
         if self.lifecycle is Lifecycle.NEW:
@@ -236,6 +244,34 @@ class SimHost(Host):
     def spawn(self, job: Callable[[], object]) -> bool:
         self._scheduler.spawn(f"{self.name}-service", job, home=self)
         return True
+
+    def call_in_own_loop(self, job: Callable[[], object]) -> None:
+        if self.loop is None:
+            from zyre.sim.event_loop import SimLoop  # most simulations do not need asyncio
+
+            self.loop = SimLoop(self._scheduler, self.name, self)
+        self.loop.call_soon_threadsafe(job)
+
+    async def wait_in_task(self, parker: Any, timeout: float | None) -> bool:
+        self._require_simulated_caller()
+        return False
+
+    def _require_simulated_caller(self) -> None:
+        self._scheduler.require_own_thread()
+        if self.loop is not None and simulated_process.spawn is None and current_task() is not None:
+            raise UsageError(
+                "a simulated AsyncNode cannot run in a real event loop: start the program with "
+                "lan.spawn(program, node), in place of asyncio.run or trio.run"
+            )
+
+    def note_raised(
+        self, error: BaseException, place: str, awaited_as: Hashable = None, cause: Hashable = None
+    ) -> None:
+        if self._error is not NodeKilled:  # errors during the cleanup of a killed program are ignored
+            self._scheduler.unhandled.add(error, f"{place} on {self.name!r}", awaited_as, cause)
+
+    def note_handled(self, awaited_as: Hashable) -> None:
+        self._scheduler.unhandled.remove(awaited_as)
 
     def stop_soon(self) -> None:
         """Do nothing. A real node calls this to stop itself when its program has dropped the last reference to it, but
@@ -365,11 +401,13 @@ class SimHost(Host):
         return self._scheduler.new_parker()
 
     def _require_running(self, verb: str) -> None:
+        self._require_simulated_caller()
         if self.lifecycle is not Lifecycle.RUNNING:
             raise (NodeNotStarted if self.lifecycle is Lifecycle.NEW else self._error)(verb)
 
     @contextmanager
     def calling(self, method: str) -> Iterator[Driver]:
+        self._require_simulated_caller()
         if self.lifecycle is Lifecycle.STOPPED:
             raise self._error(method)
         yield self.driver

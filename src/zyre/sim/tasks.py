@@ -14,7 +14,9 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from zyre.core.host import ThreadKilled
+from zyre.errors import UsageError
 from zyre.sim.clock import Agenda
+from zyre.sim.unhandled import Unhandled
 
 __all__ = ["TaskScheduler", "Home", "Killed", "SimParker", "Task"]
 
@@ -55,6 +57,7 @@ class Task:
         self._done.acquire()
         self._thread = threading.Thread(target=self._run, name=f"sim-{name}", daemon=True)
         self._thread.start()
+        self.thread_id = self._thread.ident
 
     def _run(self) -> None:
         self._go.acquire()
@@ -117,7 +120,9 @@ class TaskScheduler:
     def __init__(self, agenda: Agenda) -> None:
         self.agenda = agenda
         self.tasks: list[Task] = []
+        self.unhandled = Unhandled(agenda)
         self._current: Task | None = None
+        self._test_thread = threading.get_ident()
         self._late: list[Task] = []
         """Tasks that were due while their process was paused."""
 
@@ -155,7 +160,17 @@ class TaskScheduler:
         """Create an object for one blocking wait in virtual time. The wait belongs to the running task, or to the code
         that drives the simulation if no task is running.
         """
+        self.require_own_thread()
         return SimParker(self, self._current)
+
+    def require_own_thread(self) -> None:
+        """Raise UsageError unless the calling thread has control. Any other would race with the simulation."""
+        current = self._current
+        if threading.get_ident() != (self._test_thread if current is None else current.thread_id):
+            raise UsageError(
+                f"the thread {threading.current_thread().name!r} cannot use a simulated node, because it runs in real "
+                "time: start its function with lan.spawn(function, node) instead"
+            )
 
     def run_task(self, task: Task) -> None:
         """Let a task run as soon as the current action ends."""

@@ -280,6 +280,7 @@ class World:
         """Simulate this many seconds. Raises CheckFailed if a rule is broken, and the exceptions of simulated
         programs.
         """
+        self.scheduler.require_own_thread()
         self.agenda.run_until(self.agenda.now() + seconds)
         for checker in self.checkers:
             checker.on_pause(self)
@@ -289,6 +290,7 @@ class World:
         ``within`` virtual seconds.
         """
         require_seconds(within, "within")
+        self.scheduler.require_own_thread()
         begin, end = self.now(), self.now() + within
         while not condition():
             if self.agenda.next_at <= end:

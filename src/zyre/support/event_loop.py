@@ -3,11 +3,20 @@
 from __future__ import annotations
 
 import sys
+import threading
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from typing import Any
+from typing import Any, Final
 
-__all__ = ["TaskStarter", "ask_if_loaded", "checkpoint", "running_trio"]
+__all__ = ["TaskStarter", "ask_if_loaded", "checkpoint", "running_trio", "simulated_process"]
+
+
+class _SimulatedProcess(threading.local):
+    spawn: Callable[[Callable[[], object]], bool] | None = None
+    """In the thread of a simulated event loop, a function that starts a thread in virtual time. None elsewhere."""
+
+
+simulated_process: Final = _SimulatedProcess()
 
 
 def running_trio() -> Any:

@@ -15,7 +15,7 @@ from zyre.engine.threads import spawn
 from zyre.errors import RecvTimeout, UsageError, WouldBlock
 from zyre.identity import PeerId
 from zyre.support.deadline import deadline_of
-from zyre.support.event_loop import checkpoint, running_trio
+from zyre.support.event_loop import checkpoint, running_trio, simulated_process
 from zyre.waiting.parkers import NewParker
 
 __all__ = [
@@ -161,7 +161,8 @@ async def call_in_thread[T](function: Callable[[], T]) -> T:
             errors.append(error)
         parker.wake()
 
-    if not spawn(call):  # no thread can start, because the program is ending: block the event loop instead
+    start = simulated_process.spawn or spawn
+    if not start(call):  # no thread can start, because the program is ending: block the event loop instead
         call()
     await parker.park(None)
     if errors:
