@@ -185,6 +185,7 @@ def test_a_callback_gets_what_its_annotation_names(lan):
 
 
 def test_a_callback_that_raises_gets_the_next_message(lan, caplog):
+    lan.allow(ZeroDivisionError)
     node, got = lan.node("alone"), []
     node.subscribe("t", lambda number: got.append(1 / number))
     node.publish("t", 0)
