@@ -547,8 +547,11 @@ class ServiceBusy(CallError):
 class ServiceError(CallError):
     """The service of ``peer`` raised an exception: ``kind`` is the name of its class, ``text`` its message.
 
-    Only this text is transmitted, not the exception object.
+    To get the exception as your own class, with its attributes, name that class in ``node.remote(..., raises=)``.
     """
+
+    #: The encoded exception, if the caller has asked for it; see ``zyre.functions.own_exceptions``.
+    _details = b""
 
     traceback = ""
     """The traceback at the peer, if its program allows that with ``@node.function(traceback=True)``."""

@@ -7,7 +7,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from zyre.conversion import WrongValue, from_frames, to_frames
 from zyre.core.host import Lifecycle, is_name, require_own_process, why_not
@@ -27,7 +27,7 @@ from zyre.functions.directory import is_node
 from zyre.functions.parameters import Parameters
 from zyre.functions.providers import Providers, Wanted
 from zyre.functions.results import Errors, IncompleteResults, Results, UnseenErrors
-from zyre.functions.wire import WRONG_ARGUMENTS, pack_arguments
+from zyre.functions.wire import WRONG_ARGUMENTS, StubNames, encode_names, pack_arguments
 from zyre.identity import GuestId, NamedPeer, PeerId
 from zyre.requests.dispatcher import Calls, next_backoff
 from zyre.requests.outgoing_requests import BaseAnswers
@@ -39,6 +39,9 @@ from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.support.hints import hint_for
 from zyre.support.plain_text import safe_join
 from zyre.waiting.parkers import NewParker, in_thread, run
+
+if TYPE_CHECKING:
+    from zyre.functions.own_exceptions import Expected
 
 __all__ = ["Remote"]
 
@@ -60,10 +63,11 @@ class Remote:
         timeout: float | None = None,
         retry: bool = False,
         to_all: bool = False,
+        expected: Expected | None = None,
     ) -> None:
         self._node, self._wanted, self._parameters = node, wanted, parameters
         self._timeout = runtime_of(node).config.timing.request if timeout is None else timeout
-        self._retry, self._to_all = retry, to_all
+        self._retry, self._to_all, self._expected = retry, to_all, expected
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         content = self._encode(args, kwargs)
@@ -80,7 +84,10 @@ class Remote:
 
     def _encode(self, args: tuple[object, ...], kwargs: dict[str, object]) -> tuple[bytes, ...]:
         if self._parameters is None:
-            return to_frames(pack_arguments(args, kwargs), "arguments")
+            content = to_frames(pack_arguments(args, kwargs), "arguments")
+            if self._expected is None:
+                return content
+            return *content, encode_names(StubNames([], [], tuple(self._expected.names)))
         _ = self._parameters.result_type  # if the annotation is undefined, raise before the function has run
         try:
             return self._parameters.encode_call(args, kwargs)
@@ -126,8 +133,9 @@ class Remote:
             reply = await self._call_one(providers, content, deadline, new_parker)
         except CallError as error:
             # Drop the traceback: the stack frames of this package would only distract from the caller's own line.
-            raise _specific(error).with_traceback(None) from None
+            raise _specific(error, self._expected).with_traceback(None) from None
         if type(reply) is StreamReply:
+            reply.stream.convert_error = partial(_specific, expected=self._expected)
             if self._parameters is not None and not self._parameters.may_stream:
                 self._items(reply, tuple).close()
                 problem = WrongValue(
@@ -218,7 +226,8 @@ class Remote:
                 if peer in replies:
                     results[key] = self._result(replies[peer])
                 else:
-                    failures[key] = _specific(errors.get(peer) or RequestTimeout(name, peer, self._timeout))
+                    failure = errors.get(peer) or RequestTimeout(name, peer, self._timeout)
+                    failures[key] = _specific(failure, self._expected)
             except PayloadError as error:
                 failures[key] = error
         if not results:
@@ -251,14 +260,17 @@ class _AllAnswers(BaseAnswers):
         await self._all(new_parker)
 
 
-def _specific(error: CallError) -> CallError:
-    """Turn the error for refused arguments into InvalidArguments, and let Python print a provider's traceback."""
+def _specific(error: CallError, expected: Expected | None = None) -> CallError:
+    """Turn the error for refused arguments into InvalidArguments, and an ``expected`` one into the program's own class.
+    Let Python print a provider's traceback."""
     if isinstance(error, ServiceError) and error.kind == WRONG_ARGUMENTS:
         unknown = _UNKNOWN_KEYWORD.match(error.text)
         hint = hint_for("call", unknown[1]) if unknown else ""
         return InvalidArguments(error.service, error.peer, error.kind, error.text + hint)
     if isinstance(error, ServiceError) and error.traceback:
         error.add_note(safe_join([f"At {error.peer}:", *error.traceback.splitlines()]))
+    if isinstance(error, ServiceError) and expected is not None and error._details:
+        return expected.rebuild(error)
     return error
 
 

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from zyre.errors import InvalidConfig, InvalidType, PayloadError, UsageError
 from zyre.functions.parameters import Parameters
-from zyre.functions.wire import DESCRIBE, HEADER, KIND, WRONG_ARGUMENTS, Description, check_function
+from zyre.functions.wire import DESCRIBE, HEADER, KIND, WRONG_ARGUMENTS, Description, check_function, decode_names
 from zyre.requests.admission import CLOSED
 from zyre.requests.values import Failure, Request
 from zyre.roster import Peer
@@ -95,14 +95,23 @@ class _Function:
             raise Failure(WRONG_ARGUMENTS, self.parameters.refusal(error)) from None
 
     def _explain(self, request: Request, error: Exception) -> None:
-        """If the function was offered with ``traceback=True``, log ``error`` and raise a Failure that carries its
-        traceback to the caller."""
-        if self._sends_traceback and not isinstance(error, Failure):
+        """Raise a Failure if the caller gets more than the class and text of ``error``: its details, because it expects
+        this exception, or its traceback. An expected exception is not logged."""
+        if isinstance(error, Failure):
+            return
+        details, lines = b"", []
+        if len(request.content) == 2 and (expected := decode_names(request.content[1]).raises):
+            from zyre.functions.own_exceptions import details_of
+
+            details = details_of(error, expected)
+        if self._sends_traceback and not details:
             with suppress(Exception):  # ``logging`` raises ValueError if the function has closed standard error
                 _log.error("service %r raised an exception, called by %s", self.name, request.name, exc_info=error)
+        if self._sends_traceback:
             frames = error.__traceback__ and error.__traceback__.tb_next  # without the frame of this class
             lines = tracebacks.format_exception(type(error), error, frames)
-            raise Failure(type(error).__name__, text_of(error), "".join(lines)) from error
+        if details or lines:
+            raise Failure(type(error).__name__, text_of(error), "".join(lines), details) from error
 
     def describe(self, *, hides_texts: bool) -> Description:
         function = self.function.func if isinstance(self.function, partial) else self.function

@@ -69,14 +69,14 @@ class _Incoming(NamedTuple):
 
 class Parameters:
     """The signature of a user's function. Create it while the code that has defined the function still runs, because
-    annotations may name local classes of that code."""
+    annotations may name local classes of that code. A stub adds the names in ``raises`` to its calls."""
 
-    def __init__(self, function: Callable[..., object], name: str) -> None:
+    def __init__(self, function: Callable[..., object], name: str, raises: Sequence[str] = ()) -> None:
         try:
             self.signature = signature_of(function)
         except ValueError:
             raise InvalidType(f"{function!r} has no signature: call it from a function of your own") from None
-        self._name = name
+        self._name, self._raises = name, tuple(raises)
         self._parameters = parameters = list(self.signature.parameters.values())
         self._by_position = [one.name for one in parameters if one.kind in _BY_POSITION]
         self._by_name = {one.name for one in parameters if one.kind in _BY_NAME}
@@ -219,8 +219,8 @@ class Parameters:
                 keywords.append(name)
         values = [self.signature.parameters[name].default for name in omitted]
         added = max(0, len(positional) - count)
-        names = (encode_names(StubNames(positional, omitted)),) if positional or omitted else ()
-        return _Outgoing(slots, keywords, values[:added], values[added:], names)
+        names = StubNames(positional, omitted, self._raises)
+        return _Outgoing(slots, keywords, values[:added], values[added:], (encode_names(names),) if any(names) else ())
 
     @cached_property
     def _default_frames(self) -> dict[str, bytes]:

@@ -59,16 +59,18 @@ class Offer(NamedTuple):
 
 
 class StubNames(NamedTuple):
-    """The second frame of a call through a stub."""
+    """The second frame of a call through a stub, or with ``raises``."""
 
     positional: list[str]
     """The stub's names for the positional arguments, without those that ``*args`` takes."""
     defaults: list[str]
     """The parameters that the caller has left out. Their arguments are the stub's defaults."""
+    raises: tuple[str, ...] = ()
+    """The classes of exceptions that the caller expects."""
 
 
 def encode_names(names: StubNames) -> bytes:
-    return json.dumps(names, separators=(",", ":")).encode()
+    return json.dumps(names if names.raises else names[:2], separators=(",", ":")).encode()
 
 
 def decode_names(frame: bytes | None) -> StubNames:

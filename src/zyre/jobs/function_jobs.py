@@ -14,11 +14,13 @@ from zyre.conversion import check_annotation, from_frames
 from zyre.core.host import is_name
 from zyre.errors import InvalidConfig, InvalidType, PayloadError, UsageError
 from zyre.functions.offering import Offers
+from zyre.functions.own_exceptions import ExceptionClasses, Expected
 from zyre.functions.parameters import Parameters
 from zyre.functions.wire import check_function
 from zyre.identity import PeerId
 from zyre.jobs.call_ticket import CallTicket
 from zyre.jobs.contents import pack_values
+from zyre.jobs.expected_failures import ExpectingHolder
 from zyre.jobs.function_groups import group_of
 from zyre.jobs.holders import HeldJob, Holder, OwnQueue
 from zyre.jobs.kept_queue import KeptQueue
@@ -54,6 +56,7 @@ class JobOptions(TypedDict, total=False):
     peer: object
     timeout: float | None
     name: str | None
+    raises: ExceptionClasses
 
 
 class FunctionJobs[**P, R](Hinting):
@@ -74,11 +77,13 @@ class FunctionJobs[**P, R](Hinting):
         peer: object = None,
         timeout: float | None = None,
         name: str | None = None,
+        raises: ExceptionClasses = (),
     ) -> None:
         self._host = runtime_of(node).host
         self._kept_node = self._host.owner()
         self._name = check_function(_name_of(node, function) if name is None else name)
-        self._parameters = Parameters(function, self._name)
+        expected = Expected(raises)
+        self._parameters = Parameters(function, self._name, expected.names)
         self._parameters.check_stub()
         _require_one_result(function, self._parameters, self._name)
         require_priority_and_tries(priority, tries)
@@ -89,6 +94,8 @@ class FunctionJobs[**P, R](Hinting):
             0.0 if every is None else _seconds("every", every, _MIN_PERIOD),
         )
         self._holder = _holder_of(node, check_group(group_of(self._name)), peer, timeout)
+        if expected.names:
+            self._holder = ExpectingHolder(self._holder, expected, self._name)
 
     def put(self, /, *args: P.args, **kwargs: P.kwargs) -> CallTicket[R]:
         """Add a job that calls the function with these arguments, and return its ticket. If the node that keeps the

@@ -144,6 +144,8 @@ class _Worker:
                     job.fail(str(refusal))
             elif isinstance(error, ServiceError) and was_signalled:
                 job.interrupt()  # Ctrl-C and systemd also kill the function's subprocesses
+            elif isinstance(error, ServiceError) and error._details:
+                job.fail_as_expected(f"{error.kind}: {error.text}", error._details)
             elif isinstance(error, ServiceError):
                 job.fail(f"{error.kind}: {error.text}", retry=error.kind not in _FINAL_ERRORS)
                 self._calls.host.note_raised(error, f"the job {job.id}", job.id, (self._calls.identity, inquiry.id))

@@ -13,7 +13,7 @@ from zyre.jobs.contents import Content, encode
 from zyre.jobs.nested_jobs import begun
 from zyre.jobs.takers import Taker, current_taker
 from zyre.jobs.unreported import outcome_of
-from zyre.jobs.values import id_of, reason_of
+from zyre.jobs.values import id_of, reason_of, with_details
 from zyre.jobs.wire import Outcome, unpack_with_forms
 from zyre.payload import Codec
 from zyre.support.plain_text import safe
@@ -145,6 +145,10 @@ class Job(Content):
         return self._refusal
 
     # -- for the other modules of this package -----------------------------------------------------------------------
+
+    def fail_as_expected(self, reason: str, details: bytes) -> None:
+        """Fail without another try, because the function has raised an exception that the issuer expects."""
+        self._end(Outcome.FINAL, with_details(reason_of(reason), details).encode("utf-8", "replace"))
 
     def pass_to(self, taker: Taker) -> None:
         """Note that the calling thread or task, ``taker``, does the job."""

@@ -14,7 +14,18 @@ from zyre.jobs.keeper_client import Pending
 from zyre.jobs.schedule import Options
 from zyre.jobs.service import JobsService
 from zyre.jobs.store import OWN_KEY_PREFIX, State
-from zyre.jobs.values import NOT_LISTED, JobCancelled, JobFailed, JobInfo, JobTimeout, Result, id_of, info_of, result_of
+from zyre.jobs.values import (
+    NOT_LISTED,
+    JobCancelled,
+    JobFailed,
+    JobInfo,
+    JobTimeout,
+    Result,
+    id_of,
+    info_of,
+    result_of,
+    split_reason,
+)
 from zyre.jobs.waiting import wait_in_thread
 from zyre.jobs.wire import Action, Inquire, Submit, Tell, Verdict
 from zyre.services.trust import pairing_advice
@@ -148,7 +159,7 @@ class _KeptJob:
     def _why_unfinished(self, pending: Pending) -> str:
         if pending.peer is None or pending.reply is None:
             return self._queue.why_silent()
-        reason = pending.reply.rows[0].reason
+        reason, _ = split_reason(pending.reply.rows[0].reason)
         return f"it is in the queue of {self._queue.keeper!r}" + (f", which has reported: {reason}" if reason else "")
 
     async def _inquire(self, action: int, in_task: bool) -> Pending:

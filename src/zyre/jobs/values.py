@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from base64 import b64decode, b64encode
 from typing import Final, NamedTuple
 
 from zyre.errors import InvalidConfig, PeerError, RecvTimeout
@@ -25,6 +26,8 @@ __all__ = [
     "reason_of",
     "require_priority_and_tries",
     "result_of",
+    "split_reason",
+    "with_details",
 ]
 
 STATES: Final = {
@@ -43,6 +46,8 @@ _MAX_TRIES: Final = 10_000
 _MICROSECOND: Final = 1e-6
 #: The reason for a failure is cut off after this many characters.
 _MAX_REASON_CHARS: Final = 2000
+#: In a stored reason, this separates the text from the encoded exception that the issuer has asked for.
+_DETAILS_MARK: Final = "\x1edetails:"
 
 
 class JobInfo(NamedTuple):
@@ -89,6 +94,7 @@ class JobFailed(PeerError):
     """The job ``id`` has reached its limit of failures. ``reason`` is the reason of the last one."""
 
     def __init__(self, id: str, reason: str) -> None:
+        reason, self._details = split_reason(reason)
         super().__init__(id, reason)
         self.id = id
         self.reason = reason
@@ -147,6 +153,20 @@ def reason_of(reason: object) -> str:
     return text if len(text) <= _MAX_REASON_CHARS else f"{text[:_MAX_REASON_CHARS]}…"
 
 
+def with_details(reason: str, details: bytes) -> str:
+    """Append an encoded exception to a reason, so that it is stored and sent with it."""
+    return f"{reason}{_DETAILS_MARK}{b64encode(details).decode()}"
+
+
+def split_reason(stored: str) -> tuple[str, bytes]:
+    """Undo ``with_details``. An ordinary reason has no details."""
+    reason, mark, details = stored.rpartition(_DETAILS_MARK)
+    try:
+        return (reason, b64decode(details, validate=True)) if mark else (stored, b"")
+    except ValueError:
+        return stored, b""
+
+
 def parse_id(text: object) -> tuple[bytes, int]:
     """Split the id of a job into ``queue`` and ``number``; see ``id_of``. Raises InvalidConfig."""
     if isinstance(text, str):
@@ -168,7 +188,7 @@ def info_of(peer: PeerId, queue: bytes, row: Row) -> JobInfo:
         row.priority,
         row.failures + row.losses + (row.state in (State.RUNNING, State.DONE)),
         row.worker,
-        row.reason,
+        split_reason(row.reason)[0],
         row.put_at * _MICROSECOND,
         row.changed_at * _MICROSECOND,
         peer,

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from zyre.functions.async_call import AsyncCall
     from zyre.functions.calling import Remote
     from zyre.functions.offering import Offers
+    from zyre.functions.own_exceptions import ExceptionClasses
     from zyre.functions.results import Results
     from zyre.node.base import BaseNode
     from zyre.node.calling import AsyncCaller
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
         timeout: float | None
         retry: bool
         open: bool
+        raises: ExceptionClasses
 
 
 __all__ = ["AsyncFunctions", "Functions"]
@@ -151,6 +153,7 @@ class _Offering:
         retry: bool = False,
         to_all: bool = False,
         is_open: bool = False,
+        raises: ExceptionClasses = (),
     ) -> Remote:
         from zyre.functions.parameters import Parameters
         from zyre.functions.providers import Wanted
@@ -160,11 +163,16 @@ class _Offering:
             require_seconds(timeout)
         if to_all and (retry or peer is not None):
             raise UsageError("remote(all=True) calls each provider once, so it takes neither peer= nor retry=")
+        expected = None
+        if raises:
+            from zyre.functions.own_exceptions import Expected
+
+            expected = Expected(raises)
         if callable(function):
             if name is None and self._offers is not None:
                 name = self._offers.name_of(function)
             name = check_function(_name_of(function, name))
-            parameters = Parameters(function, name)
+            parameters = Parameters(function, name, expected.names if expected else ())
             parameters.check_stub()
         else:
             name, parameters = check_function(name or function), None
@@ -176,7 +184,7 @@ class _Offering:
             is_open=require_flag(is_open),
             has_timeout=timeout is not None,
         )
-        return self._new_remote(self, wanted, parameters, timeout, retry, to_all)
+        return self._new_remote(self, wanted, parameters, timeout, retry, to_all, expected)
 
     def _new_remote(self, *arguments: Any) -> Remote:
         raise NotImplementedError
@@ -261,6 +269,7 @@ class Functions(_Offering):
         retry: bool = False,
         all: bool = False,
         open: bool = False,
+        raises: ExceptionClasses = (),
         **unknown: Never,
     ) -> Callable[..., Any]:
         """Return a proxy for a remote function, with options such as a timeout or the node to call.
@@ -285,10 +294,12 @@ class Functions(_Offering):
                 goes to another one.
             all: True calls all providers at the same time, and returns a dict of their names and results.
             open: True if a computer that is not paired may run it. It then gets the arguments, and you get its result.
+            raises: a class of exceptions, or a tuple of them. If the function raises one, the call raises that class,
+                with the exception's attributes. It is also a ServiceError.
         """
         if unknown:
             refuse_keywords("remote", self.remote, unknown)
-        return self._remote(function, name, peer, group, timeout, retry, all, open)
+        return self._remote(function, name, peer, group, timeout, retry, all, open, raises)
 
     def _new_remote(self, *arguments: Any) -> Remote:
         from zyre.functions.calling import Remote
@@ -354,13 +365,14 @@ class AsyncFunctions(_Offering):
         retry: bool = False,
         all: bool = False,
         open: bool = False,
+        raises: ExceptionClasses = (),
         **unknown: Never,
     ) -> Callable[..., Any]:
         """Return a local function that calls a function of the network. Use its calls with ``await``, or with ``async
         for`` if it is a generator. ``Node.remote`` explains the arguments."""
         if unknown:
             refuse_keywords("remote", self.remote, unknown)
-        return self._remote(function, name, peer, group, timeout, retry, all, open)
+        return self._remote(function, name, peer, group, timeout, retry, all, open, raises)
 
     def _new_remote(self, *arguments: Any) -> Remote:
         from zyre.functions.async_call import AsyncRemote

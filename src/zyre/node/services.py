@@ -375,6 +375,7 @@ class Services:
             peer: the name or uuid of the node that keeps the queue, if it is not this one.
             timeout: seconds to wait for each reply of ``peer``. The default is ``Timing.request``.
             name: the name under which the function is offered, if the Python function has another one.
+            raises: classes of exceptions that end a job without another try, and that its ticket raises.
         """
         from zyre.jobs import FunctionJobs, Jobs
         from zyre.jobs.service import JobsService

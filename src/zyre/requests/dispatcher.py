@@ -405,6 +405,8 @@ class Calls:
         except DecodeError:
             self.counts["malformed"] += 1
             return
+        if type(message) is Fault and len(event.content) > 1:
+            message = message._replace(details=event.content[1])
         if isinstance(message, Ask):
             self._on_ask(event, message)
         elif isinstance(message, Answer) or (
@@ -744,7 +746,8 @@ class Calls:
         the traceback."""
         self._note_raised(job, error)
         if isinstance(error, Failure):
-            return (encode_fault(Fault(job.id, Reason.RAISED, error.kind, error.text, error.traceback)),)
+            fault = encode_fault(Fault(job.id, Reason.RAISED, error.kind, error.text, error.traceback))
+            return (fault, error.details) if error.details else (fault,)
         with suppress(Exception):  # ``logging`` raises ValueError if the service has closed standard error
             _log.error(
                 "service %r raised an exception, called by %s", job.service.name, job.request.name, exc_info=error

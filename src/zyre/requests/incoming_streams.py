@@ -12,6 +12,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from zyre.errors import CallError
 from zyre.identity import PeerId
 from zyre.requests.pending import error_of
 from zyre.requests.wire import Credit, End, Fault, Item, Reason
@@ -52,6 +53,8 @@ class IncomingStream:
         self.new_error: Callable[[], BaseException] | None = None
         """Creates the exception to raise after the last item. The exception itself is not stored, because its traceback
         would keep the reader's stack frames alive, and with them the node."""
+        self.convert_error: Callable[[CallError], CallError] = lambda error: error
+        """Lets the reader replace the provider's error with a more specific one."""
         self._lock = threading.Lock()
         self._items: deque[tuple[bytes, ...]] = deque()
         self._wakers: list[Callable[[], object]] = []

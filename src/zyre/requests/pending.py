@@ -157,7 +157,7 @@ def error_of(peer: PeerId, service: str, fault: Fault, paired_for: Collection[st
     if fault.reason is Reason.BUSY:
         return ServiceBusy(service, peer, fault.text)
     error = ServiceError(service, peer, fault.kind, fault.text)
-    error.traceback = fault.traceback
+    error.traceback, error._details = fault.traceback, fault.details
     return error
 
 

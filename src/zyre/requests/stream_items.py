@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from zyre.errors import UsageError
+from zyre.errors import CallError, UsageError
 from zyre.requests.incoming_streams import RETRANSMIT_INTERVAL
 from zyre.requests.nested_requests import current_call
 from zyre.requests.values import StreamReply
@@ -97,7 +97,8 @@ class _BaseItems[T]:
 
     def _ending(self, regular: type[Exception]) -> BaseException:
         new_error = self._stream.new_error
-        return regular() if new_error is None else new_error()
+        error = regular() if new_error is None else new_error()
+        return self._stream.convert_error(error) if isinstance(error, CallError) else error
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} of {self._stream.service!r} from {self._stream.peer}>"

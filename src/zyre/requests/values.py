@@ -37,8 +37,9 @@ class StreamReply(Reply):
 class Failure(Exception):
     """A service raises this to choose the error that its caller gets. The node logs nothing about it."""
 
-    def __init__(self, kind: str, text: str, traceback: str = "") -> None:
+    def __init__(self, kind: str, text: str, traceback: str = "", details: bytes = b"") -> None:
         super().__init__(kind, text, traceback)
+        self.details = details
         self.kind = kind
         self.text = text
         self.traceback = traceback

@@ -100,6 +100,8 @@ class Fault(NamedTuple):
     kind: str = ""
     text: str = ""
     traceback: str = ""
+    details: bytes = b""
+    """The encoded exception, if the caller has asked for it. It travels as a second frame."""
 
 
 class Cancel(NamedTuple):
