@@ -156,6 +156,7 @@ if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr
     from zyre.jobs.values import JobCancelled, JobFailed, JobTimeout
     from zyre.node.async_node import AsyncNode
     from zyre.node.exactly_once import once
+    from zyre.requests.cancellation import cancelled
     from zyre.requests.values import Reply, Request
     from zyre.security.access_rules import Access
     from zyre.security.certificate import Certificate
@@ -247,6 +248,7 @@ __all__ = [
     "load_certificate",
     "new_certificate",
     "save_certificate",
+    "cancelled",
     "once",
     "stop_node",
     "ZyreError",
@@ -331,6 +333,7 @@ __version__ = _VERSION
 #: Names that are imported on first access, each with its module.
 _LATER: _typing.Final = {
     "AsyncNode": "node.async_node",
+    "cancelled": "requests.cancellation",
     "Reply": "requests.values",
     "Request": "requests.values",
     "Diagnosis": "diagnosis",

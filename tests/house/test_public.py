@@ -25,7 +25,7 @@ PUBLIC = {
     "ReliableWhisper", "ReliableShout", "DurableWhisper", "DurableShout", "once", "HANDLED",
     "Diagnosis", "Finding",
     # calls
-    "Request", "Reply",
+    "Request", "Reply", "cancelled",
     # types for annotations
     "Clock", "EventLog", "Missed", "Record", "Offer", "Job", "Jobs", "Ticket", "SharedFolder", "State", "Timeline",
     "CallTicket", "FunctionJobs",

@@ -19,6 +19,7 @@ from weakref import WeakValueDictionary, ref
 
 from zyre.errors import UsageError
 from zyre.jobs.function_groups import function_of
+from zyre.requests.cancellation import begun_job, called_jobs
 from zyre.requests.nested_requests import current_call
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.waiting.waits import SILENCE
@@ -37,11 +38,11 @@ _POLL_INTERVAL: Final = 1.0
 #: just be starting.
 _DEADLOCK_TIMEOUT: Final = 5.0
 
-begun: Final[ContextVar[ref[Job] | None]] = ContextVar("zyre_job", default=None)
+begun: Final[ContextVar[ref[Job] | None]] = begun_job
 """The job that this thread or task has begun last."""
 doing: Final[ContextVar[Callable[[Job], object] | None]] = ContextVar("zyre_work", default=None)
 """In a thread that runs ``Jobs.work``, a function that does one job and reports its outcome. None elsewhere."""
-called: Final[WeakValueDictionary[tuple[PeerId, int], Job]] = WeakValueDictionary()
+called: Final[WeakValueDictionary[tuple[PeerId, int], Job]] = called_jobs
 """The jobs that run as calls of a function, by the node and the id of the call."""
 
 

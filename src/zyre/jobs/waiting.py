@@ -11,6 +11,7 @@ from zyre.services.bell import Bell, BellWait
 from zyre.services.message_wait import MessageWait
 from zyre.services.runner import Runner
 from zyre.support.deadline import deadline_of
+from zyre.waiting.parkers import may_be_interrupted
 from zyre.waiting.waits import take_in_thread
 
 __all__ = ["wait_in_thread"]
@@ -37,7 +38,7 @@ def wait_in_thread(runner: Runner[Any], bell: Bell, condition: Callable[[], bool
         except WouldBlock:
             pass
         left = None if deadline is None else max(0.0, deadline - host.now())
-        found = host.read_for(place, left)
+        found = None if may_be_interrupted() else host.read_for(place, left)
         if found is None:  # another thread reads the network, and will wake this one
             try:
                 take_in_thread(check, place, host, left)

@@ -11,6 +11,7 @@ Each module uses only the modules above it:
     silent_peers       keeps requests open while the process of a silent peer runs
     incoming_requests  the services of this node, and the requests for them
     nested_requests    the requests that a service makes, and their chain of callers
+    cancellation       tells a function whether its result is still needed
     stuck_calls        finds calls that hang, and requests that can never begin
     incoming_streams   the items that have arrived for a caller, and its credit
     open_streams       the streams of this node, and their messages

@@ -19,7 +19,7 @@ from zyre.requests.incoming_streams import RETRANSMIT_INTERVAL, broken
 from zyre.requests.nested_requests import current_call
 from zyre.requests.wire import Credit, End, Item, encode_end, encode_fault, encode_item, encode_stream
 from zyre.support.event_loop import checkpoint
-from zyre.waiting.parkers import NewParker, in_thread, run
+from zyre.waiting.parkers import Interruption, NewParker, in_thread, run
 from zyre.waiting.waits import TURN, new_async_parker
 
 if TYPE_CHECKING:
@@ -42,13 +42,19 @@ def send_items(generator: Generator[Any, Any, Any], encode: _Encode) -> None:
     with closing(generator):
         calls, job = _current_request()
         stream = OutgoingStream(calls, job, in_thread(calls.host))
-        job.cancel = stream.wake
-        run(_send_all(stream, generator, encode))
+        interruption = Interruption(lambda: not job.is_wanted())
+
+        def cancel() -> None:
+            stream.wake()
+            interruption.wake()
+
+        job.cancel = cancel
+        run(_send_all(stream, partial(interruption.advance, generator, _NO_MORE), encode))
 
 
-async def _send_all(stream: OutgoingStream, generator: Generator[Any, Any, Any], encode: _Encode) -> None:
+async def _send_all(stream: OutgoingStream, next_item: Callable[[], object], encode: _Encode) -> None:
     while await stream.wait_for_credit():
-        item = next(generator, _NO_MORE)
+        item = next_item()
         if item is _NO_MORE:
             stream.on_exhausted()
             return

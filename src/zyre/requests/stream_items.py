@@ -15,7 +15,7 @@ from zyre.requests.values import StreamReply
 from zyre.requests.wire import encode_cancel, encode_credit
 from zyre.support.closing import Closing
 from zyre.support.event_loop import checkpoint, running_trio
-from zyre.waiting.parkers import NewParker, in_thread, run
+from zyre.waiting.parkers import NewParker, in_thread_for_item, run
 from zyre.waiting.waits import TURN, new_async_parker
 
 if TYPE_CHECKING:
@@ -118,7 +118,7 @@ class Items[T](_BaseItems[T], Closing):
         try:
             content = self._take()
             if content is None:
-                content = run(self._wait_for_item(in_thread(self._calls.host)))
+                content = run(self._wait_for_item(in_thread_for_item(self._calls.host)))
             if content is not None:
                 return self._decode(content)
         except BaseException:

@@ -106,7 +106,7 @@ def _limit(queue: ServiceQueue, blockers: Collection[Job]) -> str:
 def _warning(job: Job) -> str:
     if job.task is None:
         place = place_of_thread(job.thread)
-        remedy = "Python cannot end a thread: give that line a timeout, or let the function check request.cancelled"
+        remedy = "Python cannot end a thread: give that line a timeout, or let the function check zyre.cancelled()"
     else:
         place = place_of_task(job.task, job.thread)
         remedy = "A coroutine must neither block its event loop nor ignore its cancellation"

@@ -11,6 +11,7 @@ from zyre.core.host import Host, Place, Waker
 from zyre.errors import NodeStopped, RecvTimeout, WouldBlock
 from zyre.support.deadline import deadline_of
 from zyre.support.signals import ShieldedLock
+from zyre.waiting.parkers import may_be_interrupted
 from zyre.waiting.waits import checkpoint, take_in_task, take_in_thread
 
 __all__ = ["Feed"]
@@ -126,7 +127,7 @@ class Feed[T]:
             if item is not _NOTHING:
                 return item
             left = None if deadline is None else max(0.0, deadline - self._host.now())
-            found = self._host.read_for(self._place, left)
+            found = None if may_be_interrupted() else self._host.read_for(self._place, left)
             # None means that this thread cannot read the node's socket itself. So sleep until the feed has an item.
             if found is None:
                 return take_in_thread(self.get_nowait, self, self._host, left)

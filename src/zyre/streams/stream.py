@@ -31,6 +31,7 @@ from zyre.streams.pipeline import (
 from zyre.support.deadline import seconds_until
 from zyre.valid_names import check_group
 from zyre.waiting.handlers import matcher, require_kinds
+from zyre.waiting.parkers import interruptible
 from zyre.waiting.waits import TURN, Timekeeper, checkpoint, new_async_parker
 
 __all__ = ["AsyncStream", "Stream"]
@@ -261,7 +262,7 @@ class Stream[T](_Pipeline[T]):
                 raise StopIteration from None
             except NotYet:
                 pass
-            parker = source.time.new_parker()
+            parker = interruptible(source.time.new_parker())
             if source.park(parker.wake):
                 try:
                     parker.park(seconds_until(source.time.now, source.next_at()))

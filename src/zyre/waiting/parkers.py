@@ -6,12 +6,23 @@ parker blocks, so in a thread the coroutine never suspends, and needs no event l
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine
-from typing import Any, Protocol, TypeAlias, cast
+import threading
+from collections.abc import Callable, Coroutine, Iterator
+from contextvars import ContextVar
+from typing import Any, Final, Protocol, TypeAlias, cast
 
 from zyre.core.host import Host, Parker, Waker
 
-__all__ = ["NewParker", "blocking", "in_thread", "run"]
+__all__ = [
+    "Interruption",
+    "NewParker",
+    "blocking",
+    "in_thread",
+    "in_thread_for_item",
+    "interruptible",
+    "may_be_interrupted",
+    "run",
+]
 
 
 class _Waiting(Protocol):
@@ -45,6 +56,11 @@ def in_thread(host: Host) -> NewParker:
     return lambda: _ThreadParker(host.new_reading_parker())
 
 
+def in_thread_for_item(host: Host) -> NewParker:
+    """Like ``in_thread``, for a wait that an ``Interruption`` may end."""
+    return lambda: _ThreadParker(interruptible(host.new_reading_parker()))
+
+
 def blocking(host: Host) -> NewParker:
     """Like ``in_thread``, but the thread only sleeps."""
     return lambda: _ThreadParker(host.new_parker())
@@ -58,3 +74,71 @@ def run[T](coroutine: Coroutine[Any, Any, T]) -> T:
     except StopIteration as end:
         return cast("T", end.value)
     raise AssertionError("the coroutine waits for an event loop")
+
+
+class Interruption:
+    """Ends a generator that this thread runs, even while it waits for an item, such as a subscription's next message.
+
+    Once ``is_due`` returns True, that wait raises GeneratorExit, as a ``yield`` does in a closed generator. This
+    happens only once, and never in a call or while sending, so that ``finally`` blocks can do their work.
+    """
+
+    def __init__(self, is_due: Callable[[], bool]) -> None:
+        self.is_due, self.thread = is_due, threading.get_ident()
+        self.has_happened = False
+        self.waker: Waker | None = None
+
+    def wake(self) -> None:
+        """Any thread calls this after ``is_due`` has become true."""
+        if (waker := self.waker) is not None:
+            waker()
+
+    def advance[T](self, generator: Iterator[T], end: T) -> T:
+        """Like ``next(generator, end)``. If the generator is interrupted, the result is ``end``, too."""
+        outer = _interruption.set(self)
+        try:
+            return next(generator, end)
+        except GeneratorExit:
+            if not self.has_happened:
+                raise
+            return end
+        finally:
+            _interruption.reset(outer)
+
+
+_interruption: Final[ContextVar[Interruption | None]] = ContextVar("zyre.interruption", default=None)
+
+
+class _InterruptibleParker:
+    def __init__(self, parker: Parker, interruption: Interruption) -> None:
+        self._parker, self._interruption = parker, interruption
+        self._unused = {None: parker.wake}
+
+    def wake(self) -> None:
+        # The item and the interruption may come together, but a parker must be woken only once.
+        if (waker := self._unused.pop(None, None)) is not None:
+            waker()
+
+    def park(self, timeout: float | None) -> bool:
+        interruption = self._interruption
+        interruption.waker = self.wake
+        try:
+            if interruption.is_due():
+                interruption.has_happened = True
+                raise GeneratorExit
+            return self._parker.park(timeout)
+        finally:
+            interruption.waker = None
+
+
+def may_be_interrupted() -> bool:
+    """Whether this thread must wait for items with an ``interruptible`` parker."""
+    current = _interruption.get()
+    return current is not None and not current.has_happened and current.thread == threading.get_ident()
+
+
+def interruptible(parker: Parker) -> Parker:
+    """Let an ``Interruption`` end the wait of a parker. The wait may then return without an item, so use it in a loop:
+    the next wait raises GeneratorExit."""
+    current = _interruption.get()
+    return _InterruptibleParker(parker, current) if current is not None and may_be_interrupted() else parker

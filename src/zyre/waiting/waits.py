@@ -16,7 +16,7 @@ from zyre.errors import RecvTimeout, UsageError, WouldBlock
 from zyre.identity import PeerId
 from zyre.support.deadline import deadline_of
 from zyre.support.event_loop import checkpoint, running_trio, simulated_process
-from zyre.waiting.parkers import NewParker
+from zyre.waiting.parkers import NewParker, interruptible
 
 __all__ = [
     "SILENCE",
@@ -211,7 +211,7 @@ def take_in_thread[T](take: Callable[[], T], place: Place, clock: Timekeeper, ti
         except WouldBlock:
             pass  # wait outside of this block; otherwise an interrupted wait would show WouldBlock as its cause
         left = _seconds_left(deadline, clock.now, timeout)
-        parker = clock.new_parker()
+        parker = interruptible(clock.new_parker())
         if place.park(parker.wake):
             try:
                 parker.park(left)
