@@ -36,7 +36,7 @@ def test_each_guess_is_wrong_and_each_remedy_exists(place):
         (lambda node: node.remote("a", retries=3), "retry=True"),
         (lambda node: node.call("f", timeout=3), r"node.remote\(NAME, timeout=...\)"),
         (lambda node: node.call(f, peer="a"), r"node.remote\(NAME, peer=...\)"),
-        (lambda node: node.function(Ticket), r"node.function\(the_object.method\)"),
+        (lambda node: node.function(Ticket), r"node.object\(the_object\)"),
     ],
 )
 def test_a_wrong_argument_names_the_right_one(lan, guess, text):

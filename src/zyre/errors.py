@@ -29,6 +29,7 @@
     │   │   ├── ServiceBusy                        the peer has reached a limit on requests
     │   │   ├── ServiceError                       the service raised an exception; its text is included
     │   │   │   └── InvalidArguments (TypeError)   the arguments do not fit the function, which has not run
+    │   │   ├── SeveralProviders                   more than one node offers an object of that name
     │   │   └── NoQuorum                           fewer members of a group answered than required
     │   ├── PlainPeer                              the peer does not support the requested mode
     │   ├── PayloadError            (ValueError)   a received frame is not valid for the codec; raised by ``decode``
@@ -97,6 +98,7 @@ __all__ = [
     "NoSuchService",
     "ServiceBusy",
     "ServiceError",
+    "SeveralProviders",
     "NoQuorum",
     "NetworkError",
     "NoInterface",
@@ -572,6 +574,21 @@ class InvalidArguments(ServiceError, TypeError):
 
     def __str__(self) -> str:
         return f"{self.peer or 'the stub'} refused the call of {self.service!r}: {self.text}"
+
+
+class SeveralProviders(CallError):
+    """The object ``service`` was not called, because more than one node offers it. ``providers`` has their names."""
+
+    def __init__(self, service: str, providers: tuple[str, ...]) -> None:
+        super().__init__(service)
+        self.args = (service, providers)
+        self.providers = providers
+
+    def __str__(self) -> str:
+        return (
+            f"{len(self.providers)} nodes offer the object {self.service!r}, so it was not called: "
+            f"{', '.join(self.providers[:8])}. Give each object its own name, stop all but one, or name the peer"
+        )
 
 
 class NoQuorum(CallError):

@@ -43,7 +43,7 @@ PUBLIC = {
     "IdentityInUse", "PeerTimeout", "BarrierBroken", "GroupTimeout", "LockTimeout", "DecodeError", "GossipClosed",
     "Unfinished", "InternalError", "ForkedNodeError", "ObjectClosed", "PlainPeer", "StoreError",
     "CallError", "RequestTimeout", "PeerGone", "NoSuchService", "ServiceBusy", "ServiceError", "NoQuorum",
-    "NoSuchFunction", "NotPaired", "InvalidArguments",
+    "NoSuchFunction", "NotPaired", "InvalidArguments", "SeveralProviders",
     "JobFailed", "JobCancelled", "JobTimeout", "StateError", "MapClosed", "NoMajority",
     "AccessRefused", "AddressNotAvailable", "ContextTerminated", "EndpointNotFound", "HostUnreachable",
     "InvalidMessage", "InvalidOption", "NoIOThread", "NoSuchInterface", "NotSupported", "PathNotUsable", "SocketClosed",

@@ -22,6 +22,7 @@ from zyre.devices.subscriptions import Subscriptions
 from zyre.devices.values import decode_value, value_delivery
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Event, Exit, Gap, Shout, Whisper
+from zyre.functions.directory import require_one_object
 from zyre.guests import Guest
 from zyre.guests.fields import is_internal, number_field, plain_content, text_field
 from zyre.guests.peer_calls import PeerCalls, require_same_protocol
@@ -264,7 +265,9 @@ class Session:
     def _next_provider(self, function: str) -> PeerId:
         """Return a node that offers a function, and that the device may reach. Raises UsageError."""
         groups, offering = self.rights.groups, self._providers(self.guest.peers).get(function, ())
-        found = sorted(peer.uuid for peer in offering if groups is None or groups & peer.groups)
+        reached = [peer for peer in offering if groups is None or groups & peer.groups]
+        require_one_object(reached, function)
+        found = sorted(peer.uuid for peer in reached)
         if not found:
             where = "" if groups is None else " in the permitted groups"
             advice = upgrade_advice(peer for peer in self.guest.peers if groups is None or groups & peer.groups)

@@ -13,7 +13,10 @@ from zyre.conversion import UnsendableValue, WrongValue, from_frames, from_plain
 from zyre.conversion.arrays.layout import MARK, MAX_JSON_BYTES
 from zyre.functions.wire import pack_arguments, unpack_arguments
 
-__all__ = ["Slot", "decode_argument", "encode_arguments", "encode_value", "has_frame", "split_arguments"]
+__all__ = ["Arguments", "Slot", "decode_argument", "encode_arguments", "encode_value", "has_frame", "split_arguments"]
+
+#: The arguments of a call by position and by name, before they are decoded.
+type Arguments = tuple[list[Any], Mapping[str, Any]]
 
 #: Longer texts take the usual way, which checks the size of the frame.
 _MAX_SHORT_CHARS: Final = 4096
@@ -111,7 +114,7 @@ def _pack(values: Sequence[object], keywords: Sequence[str]) -> object:
     return pack_arguments(tuple(values[:count]), dict(zip(keywords, values[count:], strict=True)))
 
 
-def split_arguments(frame: bytes) -> tuple[list[Any], Mapping[str, Any]]:
+def split_arguments(frame: bytes) -> Arguments:
     """Return the arguments by position and by name, for ``decode_argument``. Raises TypeError and WrongValue."""
     if not frame.startswith(MARK) and len(frame) <= MAX_JSON_BYTES and _TAB not in frame:
         try:

@@ -75,8 +75,10 @@ class AsyncCall(Coroutine[Any, Any, Any]):
             self._items.close()
 
     async def aclose(self) -> None:
-        """Stop the generator at its provider."""
+        """Stop the generator at its provider. If it belongs to an object, wait for its ``finally`` blocks."""
         self.close()
+        if self._items is not None:
+            await self._items.aclose()
 
     def __iter__(self) -> NoReturn:
         self.close()

@@ -79,6 +79,17 @@ class Remote:
                 pass
         return run(self._call(providers, content, deadline, in_thread(host)))
 
+    if not TYPE_CHECKING:  # a type checker that sees this method accepts every attribute, also misspelt ones
+
+        def __getattr__(self, name):
+            if name.startswith("_") or self._parameters is not None:
+                return object.__getattribute__(self, name)
+            wanted = self._wanted.name
+            raise AttributeError(
+                f"a remote function has no attribute {name!r}. If {wanted!r} is an object, pass its class, as in "
+                f"node.remote(CLASS, name={wanted!r}), or write node.call({wanted!r}, {name!r}, ...)"
+            )
+
     def __repr__(self) -> str:
         return f"<{type(self).__name__} function {self._wanted.name!r}>"
 
@@ -164,13 +175,20 @@ class Remote:
         pause, retries = 0.0, _MAX_RETRIES if self._retry else 0
         tried: list[PeerId] = []
         while True:
-            present = providers.present(wanted) or await providers.wait(wanted, deadline, new_parker)
+            present = providers.present(wanted)
+            if len(present) != 1 or wanted.is_object:
+                present = await providers.choices(wanted, deadline, new_parker)
             providers.called.add(wanted.name)
             peer = balancer.choose(wanted, present, tried)
             # Pages and devices take the arguments as they are, and have no use for the names of a stub.
             frames = content if wanted.peer is None or is_node(present[0], calls.host) else content[:1]
+            if is_object := wanted.is_object or providers.is_object(present[0], wanted.name):
+                await calls.streams.wait_for_closing(peer, wanted.name, deadline, new_parker)
             try:
-                return await balancer.ask(peer, wanted.name, frames, deadline - now(), new_parker, accepts_stream=True)
+                reply = await balancer.ask(peer, wanted.name, frames, deadline - now(), new_parker, accepts_stream=True)
+                if is_object and type(reply) is StreamReply:
+                    reply.stream.run_in_lockstep(self._timeout)
+                return reply
             except (ServiceBusy, NoSuchService) as error:  # the function has not run
                 is_final = isinstance(error, NoSuchService) and wanted.peer is not None
                 is_final |= isinstance(error, NotPaired) and len(present) == 1

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Mapping
+
 from zyre.conversion import from_plain
 from zyre.core.host import Host
-from zyre.functions.wire import DESCRIBE, HEADER, Offer
+from zyre.errors import SeveralProviders, UsageError
+from zyre.functions.wire import DESCRIBE, HEADER, OBJECTS_HEADER, Offer
 from zyre.identity import PeerId
 from zyre.peer_versions import speaks_other_protocol
 from zyre.requests.admission import choosable
@@ -13,7 +16,7 @@ from zyre.roster import Peer, Roster
 from zyre.services.runtime import ServiceNode, runtime_of
 from zyre.wire.guests import NO_NODE_HEADER
 
-__all__ = ["announced_in", "describe", "is_node", "offered", "providers_in"]
+__all__ = ["announced_in", "describe", "is_node", "lists_object", "offered", "providers_in", "require_one_object"]
 
 
 def offered(node: ServiceNode) -> dict[str, list[Peer]]:
@@ -36,6 +39,17 @@ def announced_in(peers: Roster, host: Host) -> dict[str, list[Peer]]:
             for name in dict.fromkeys(peer.headers[HEADER].split()):
                 found.setdefault(name, []).append(peer)
     return found
+
+
+def lists_object(headers: Mapping[str, str], name: str) -> bool:
+    """Whether the node with these headers offers an object under a name, and not a function."""
+    return OBJECTS_HEADER in headers and name in headers[OBJECTS_HEADER].split()
+
+
+def require_one_object(providers: Collection[Peer], name: str) -> None:
+    """Raise UsageError if the request of a page or device would have to choose among the providers of an object."""
+    if len(providers) > 1 and any(lists_object(one.headers, name) for one in providers):
+        raise UsageError(str(SeveralProviders(name, tuple(sorted(one.name for one in providers)))))
 
 
 def is_node(peer: Peer, host: Host) -> bool:

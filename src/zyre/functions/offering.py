@@ -4,26 +4,37 @@ from __future__ import annotations
 
 import inspect
 import logging
+import operator
 import sys
 import threading
 import traceback as tracebacks
 from collections.abc import AsyncGenerator, Callable, Generator, Iterator
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
 from zyre.errors import InvalidConfig, InvalidType, PayloadError, UsageError
+from zyre.functions.arguments import Arguments
 from zyre.functions.parameters import Parameters
-from zyre.functions.wire import DESCRIBE, HEADER, KIND, WRONG_ARGUMENTS, Description, check_function, decode_names
+from zyre.functions.wire import (
+    DESCRIBE,
+    HEADER,
+    KIND,
+    OBJECTS_HEADER,
+    WRONG_ARGUMENTS,
+    Description,
+    check_function,
+    decode_names,
+)
 from zyre.requests.admission import CLOSED
-from zyre.requests.values import Failure, Request
+from zyre.requests.values import Failure, Request, RunStep
 from zyre.roster import Peer
 from zyre.services.knocking import knocking_of
 from zyre.services.runtime import Runtime
 from zyre.support.plain_text import text_of
 from zyre.support.system.definitions import Definition
 
-__all__ = ["Offers"]
+__all__ = ["Function", "Offered", "Offers"]
 
 #: If a node stops within this many seconds after offering a function, and was never called, the program has probably
 #: forgotten ``node.run()``, and gets a warning.
@@ -38,10 +49,34 @@ _RECENT_CALL_SECONDS: Final = 1.0
 _log = logging.getLogger("zyre")
 
 
-class _Function:
-    """One function of the program, as a service."""
+class Offered(Protocol):
+    """A function or an object of the program, as a service."""
 
-    def __init__(self, offers: Offers, function: Callable[..., Any], name: str, *, sends_traceback: bool) -> None:
+    name: str
+    definition: Definition
+    is_async: bool
+    is_object: bool
+    at_once: int | None
+
+    def serve(self, request: Request) -> tuple[bytes, ...] | None: ...
+    async def serve_in_task(self, request: Request) -> tuple[bytes, ...] | None: ...
+    def describe(self, *, hides_texts: bool) -> list[Description]: ...
+
+
+class Function:
+    """Implements ``Offered`` for a function. ``in_lockstep`` is for generators; see ``requests.outgoing_streams``."""
+
+    is_object = False
+
+    def __init__(
+        self,
+        offers: Offers,
+        function: Callable[..., Any],
+        name: str,
+        *,
+        sends_traceback: bool,
+        in_lockstep: bool = False,
+    ) -> None:
         self.function, self.name = function, name
         self.at_once: int | None = None
         self.definition = Definition(function)
@@ -52,43 +87,47 @@ class _Function:
         self.is_async = _is_async(function) or _is_async(inner)
         self._offers = offers
         self._sends_traceback = sends_traceback
+        self._in_lockstep = in_lockstep
 
-    def serve(self, request: Request) -> tuple[bytes, ...] | None:
-        args, kwargs = self._arguments(request)
+    def serve(
+        self, request: Request, split: Arguments | None = None, run_step: RunStep = operator.call
+    ) -> tuple[bytes, ...] | None:
+        args, kwargs = self._arguments(request, split)
         try:
-            result = self.function(*args, **kwargs)
+            result = run_step(partial(self.function, *args, **kwargs))
             if isinstance(result, Iterator):
                 from zyre.requests.outgoing_streams import send_items
 
-                send_items(_as_generator(result), self.parameters.encode_item)
+                send_items(_as_generator(result), self.parameters.encode_item, self._in_lockstep, run_step)
                 return None
             return self.parameters.encode_result(result)
         except Exception as error:
             self._explain(request, error)
             raise
 
-    async def serve_in_task(self, request: Request) -> tuple[bytes, ...] | None:
-        args, kwargs = self._arguments(request)
+    async def serve_in_task(self, request: Request, split: Arguments | None = None) -> tuple[bytes, ...] | None:
+        args, kwargs = self._arguments(request, split)
         try:
             result = self.function(*args, **kwargs)
             if inspect.isawaitable(result):
                 result = await result
-            if isinstance(result, (AsyncGenerator, Generator)):
+            if isinstance(result, (AsyncGenerator, Iterator)):
                 from zyre.requests.outgoing_streams import send_items_in_task
 
-                await send_items_in_task(result, self.parameters.encode_item)
+                items = result if isinstance(result, AsyncGenerator) else _as_generator(result)
+                await send_items_in_task(items, self.parameters.encode_item, self._in_lockstep)
                 return None
             return self.parameters.encode_result(result)
         except Exception as error:
             self._explain(request, error)
             raise
 
-    def _arguments(self, request: Request) -> tuple[list[Any], dict[str, Any]]:
+    def _arguments(self, request: Request, split: Arguments | None) -> tuple[list[Any], dict[str, Any]]:
         """Return the converted arguments of a call. If they are invalid, raise Failure, which is sent to the caller but
         not logged here, because the mistake is the caller's."""
         self._offers.on_call(request)
         try:
-            return self.parameters.decode_call(request.content)
+            return self.parameters.decode_call(request.content, split)
         except InvalidType:  # the function's annotations are wrong, which is not the caller's mistake
             raise
         except (TypeError, PayloadError) as error:
@@ -113,11 +152,11 @@ class _Function:
         if details or lines:
             raise Failure(type(error).__name__, text_of(error), "".join(lines), details) from error
 
-    def describe(self, *, hides_texts: bool) -> Description:
+    def describe(self, *, hides_texts: bool) -> list[Description]:
         function = self.function.func if isinstance(self.function, partial) else self.function
         doc = "" if hides_texts else inspect.getdoc(function) or ""
         is_stream = _is_generator(inspect.unwrap(function))
-        return Description(self.name, str(self.parameters), doc, is_stream, self.parameters.describe())
+        return [Description(self.name, str(self.parameters), doc, is_stream, self.parameters.describe())]
 
 
 def _as_generator(items: Iterator[object]) -> Generator[object]:
@@ -136,43 +175,41 @@ def _is_generator(function: Callable[..., object]) -> bool:
 
 
 class Offers:
-    """The functions of one node."""
+    """The functions and objects of one node."""
 
     def __init__(self, runtime: Runtime) -> None:
         self.runtime = runtime
         self._host = runtime.host
         self._mutex = threading.RLock()
-        self._functions: dict[str, _Function] = {}
+        self._functions: dict[str, Offered] = {}
         self._offered_at = 0.0
         self._was_called = False
         self._last_call_of_peer = float("-inf")
         runtime.calls.offer(DESCRIBE, self._describe, codec="json", replace=True, checks_callers=True)
-        self._host.restrict_header(HEADER, KIND, None)
+        for header in (HEADER, OBJECTS_HEADER):
+            self._host.restrict_header(header, KIND, None)
         knocking_of(runtime).hides[KIND] = self._hides_functions
         runtime.last_messages.add(self._before_stop)
         runtime.services[Offers] = self  # for the workers of jobs
 
-    def add(
-        self,
-        function: Callable[..., Any],
-        name: str,
-        announce: Callable[[str, str], None],
-        *,
-        at_once: int | None,
-        sends_traceback: bool,
-        replace: bool,
-        is_open: bool,
-    ) -> None:
-        """Offer a function. ``announce`` sets a header of the node. ``Node.function`` explains the rest."""
-        new = _Function(self, function, check_function(name), sends_traceback=sends_traceback)
-        if new.is_async and not self.runtime.is_async:
-            raise UsageError(f"{name!r} is defined with 'async def': use zyre.AsyncNode to run it")
+    def new_function(self, function: Callable[..., Any], name: str, *, sends_traceback: bool) -> Function:
+        """Check a function for ``add``. Raises InvalidName, InvalidType."""
+        new = Function(self, function, check_function(name), sends_traceback=sends_traceback)
         if inspect.isfunction(function) and next(iter(new.parameters.signature.parameters), "") == "self":
             raise InvalidType(
                 f"{name!r} is a method, and needs its object: create the object, and then call "
                 f"node.function(the_object.{function.__name__})"
             )
         new.parameters.check_parameters()
+        return new
+
+    def add(
+        self, new: Offered, announce: Callable[[str, str], None], *, at_once: int | None, replace: bool, is_open: bool
+    ) -> None:
+        """Offer a function or object. ``announce`` sets a header of the node. ``Node.function`` explains the rest."""
+        name = new.name
+        if new.is_async and not self.runtime.is_async:
+            raise UsageError(f"{name!r} is defined with 'async def': use zyre.AsyncNode to run it")
         with self._mutex:
             if not replace:
                 self._require_free(new)
@@ -181,9 +218,12 @@ class Offers:
             self.runtime.calls.offer(name, serve, at_once=at_once, in_loop=new.is_async, replace=True, open_as=kind)
             self._functions[name], new.at_once = new, at_once
             self._offered_at = self._host.now()
+            objects = " ".join(key for key, one in self._functions.items() if one.is_object)
+            if objects != self._host.machine.headers.get(OBJECTS_HEADER, ""):
+                announce(OBJECTS_HEADER, objects)  # first, so that no peer takes the object for a function
             announce(HEADER, " ".join(self._functions))
 
-    def _require_free(self, new: _Function) -> None:
+    def _require_free(self, new: Offered) -> None:
         """Raise InvalidConfig if the name is in use, unless the same definition runs again, as in a notebook."""
         if not self.runtime.calls.offers(new.name):
             return
@@ -203,11 +243,13 @@ class Offers:
 
     def name_of(self, function: object) -> str | None:
         """The name under which this node offers a function; None if it does not."""
-        return next((name for name, known in list(self._functions.items()) if known.function == function), None)
+        functions = (known for known in list(self._functions.values()) if isinstance(known, Function))
+        return next((known.name for known in functions if known.function == function), None)
 
     def capacity_of(self, name: str) -> int | None:
         """The ``at_once`` of a function, or 0 if it has none. None if this node does not offer the function."""
-        return None if (known := self._functions.get(name)) is None else int(min(known.at_once or 0, sys.maxsize))
+        known = self._functions.get(name)
+        return None if known is None or known.is_object else int(min(known.at_once or 0, sys.maxsize))
 
     def is_async(self, name: str) -> bool:
         return self._functions[name].is_async
@@ -228,7 +270,9 @@ class Offers:
         functions = {name: one for name, one in dict(self._functions).items() if name in names}
         services = [name for name in names if name not in functions]
         return {
-            "functions": [one.describe(hides_texts=hides_texts)._asdict() for one in functions.values()],
+            "functions": [
+                part._asdict() for one in functions.values() for part in one.describe(hides_texts=hides_texts)
+            ],
             "services": [name for name in services if not name.startswith("zyre.")],
         }
 

@@ -8,7 +8,7 @@ names with its own classes. It imports nothing, and runs no ``__init__``.
 from __future__ import annotations
 
 import typing
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from functools import lru_cache
 from types import MemberDescriptorType
@@ -20,7 +20,7 @@ from zyre.support.plain_text import safe, text_of
 
 __all__ = ["Expected", "ExceptionClasses", "details_of"]
 
-type ExceptionClasses = type[Exception] | Iterable[type[Exception]]
+type ExceptionClasses = type[Exception] | tuple[type[Exception], ...]
 
 #: The ``args`` and attributes of an exception may have this many bytes together. A list of jobs carries them for each
 #: failed job, so they must stay small.
@@ -137,9 +137,10 @@ def _family_of(kind: type[Exception]) -> Iterator[type[Exception]]:
 
 
 @lru_cache(maxsize=256)
-def _class_with(*bases: type[Exception]) -> type[_Rebuilt]:
+def _class_with(bases: tuple[type[Exception], ...]) -> type[_Rebuilt]:
     own = bases[-1]
-    needed = [base for base in bases if not any(issubclass(one, base) for one in (_Rebuilt, *bases) if one is not base)]
+    every: list[type] = [_Rebuilt, *bases]
+    needed = [base for base in bases if not any(issubclass(one, base) for one in every if one is not base)]
     return type(
         own.__name__,
         (_Rebuilt, *needed),
@@ -150,7 +151,7 @@ def _class_with(*bases: type[Exception]) -> type[_Rebuilt]:
 def _blank(*bases: type[Exception]) -> _Rebuilt:
     """Create an exception without running any code of its classes. Raises TypeError."""
     built_in: Any = next(kind for kind in bases[-1].__mro__ if kind.__module__ == "builtins")
-    error: _Rebuilt = built_in.__new__(_class_with(*bases))
+    error: _Rebuilt = built_in.__new__(_class_with(bases))
     return error
 
 

@@ -17,7 +17,15 @@ from typing import Any, Final, NamedTuple
 from zyre.conversion import UnsendableValue, WrongValue, check_annotation, to_frames
 from zyre.conversion.faults import AmbiguousUnion
 from zyre.errors import InvalidArguments, InvalidType
-from zyre.functions.arguments import Slot, decode_argument, encode_arguments, encode_value, has_frame, split_arguments
+from zyre.functions.arguments import (
+    Arguments,
+    Slot,
+    decode_argument,
+    encode_arguments,
+    encode_value,
+    has_frame,
+    split_arguments,
+)
 from zyre.functions.typing_imports import import_for_annotations
 from zyre.functions.wire import WRONG_ARGUMENTS, StubNames, decode_names, encode_names
 from zyre.support.spelling import closest
@@ -69,14 +77,18 @@ class _Incoming(NamedTuple):
 
 class Parameters:
     """The signature of a user's function. Create it while the code that has defined the function still runs, because
-    annotations may name local classes of that code. A stub adds the names in ``raises`` to its calls."""
+    annotations may name local classes of that code. A stub adds the names in ``raises`` to its calls, and the
+    name of an object's ``member`` as their first argument."""
 
-    def __init__(self, function: Callable[..., object], name: str, raises: Sequence[str] = ()) -> None:
+    def __init__(
+        self, function: Callable[..., object], name: str, raises: Sequence[str] = (), member: str = ""
+    ) -> None:
         try:
             self.signature = signature_of(function)
         except ValueError:
             raise InvalidType(f"{function!r} has no signature: call it from a function of your own") from None
         self._name, self._raises = name, tuple(raises)
+        self._member = (member,) if member else ()
         self._parameters = parameters = list(self.signature.parameters.values())
         self._by_position = [one.name for one in parameters if one.kind in _BY_POSITION]
         self._by_name = {one.name for one in parameters if one.kind in _BY_NAME}
@@ -194,7 +206,7 @@ class Parameters:
             plan = self._plan_outgoing(len(args), list(kwargs))
             if len(self._outgoing) < _MAX_PLANS and len(plan.slots) <= _MAX_CACHED_SIZE:
                 self._outgoing[shape] = plan
-        values = [*args, *plan.positional_defaults, *kwargs.values(), *plan.keyword_defaults]
+        values = [*self._member, *args, *plan.positional_defaults, *kwargs.values(), *plan.keyword_defaults]
         try:
             return (encode_arguments(values, plan.slots, plan.keywords), *plan.names)
         except WrongValue as error:
@@ -220,6 +232,7 @@ class Parameters:
         values = [self.signature.parameters[name].default for name in omitted]
         added = max(0, len(positional) - count)
         names = StubNames(positional, omitted, self._raises)
+        slots[:0] = [Slot("member", str) for _ in self._member]
         return _Outgoing(slots, keywords, values[:added], values[added:], (encode_names(names),) if any(names) else ())
 
     @cached_property
@@ -234,8 +247,8 @@ class Parameters:
 
     # -- the provider ------------------------------------------------------------------------------------------------
 
-    def decode_call(self, content: Sequence[bytes]) -> tuple[list[Any], dict[str, Any]]:
-        """Return the arguments of a call, converted to their types.
+    def decode_call(self, content: Sequence[bytes], split: Arguments | None = None) -> tuple[list[Any], dict[str, Any]]:
+        """Return the arguments of a call, converted to their types. ``split`` replaces those of the first frame.
 
         Raises:
             TypeError, PayloadError: if the arguments do not fit. ``refusal`` returns the text for the caller.
@@ -243,7 +256,7 @@ class Parameters:
         """
         if len(content) > 2:
             raise TypeError(f"the arguments must be one frame, but the message has {len(content)}")
-        args, kwargs = split_arguments(content[0]) if content else ([], {})
+        args, kwargs = split or (split_arguments(content[0]) if content else ([], {}))
         names = content[1] if len(content) == 2 else None
         shape = (len(args), names, *kwargs)
         if (plan := self._incoming.get(shape)) is None:

@@ -8,10 +8,10 @@ from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
 from zyre.core.host import Lifecycle, is_name, why_not
-from zyre.errors import InvalidPeer, NoSuchFunction, NotPaired
-from zyre.functions.directory import announced_in, providers_in
+from zyre.errors import InvalidPeer, NoSuchFunction, NotPaired, SeveralProviders
+from zyre.functions.directory import announced_in, lists_object, providers_in
 from zyre.functions.wire import HEADER, KIND
-from zyre.identity import PeerId
+from zyre.identity import NamedPeer, PeerId
 from zyre.peer_versions import speaks_other_protocol, upgrade_advice
 from zyre.requests.admission import choosable, may_go_by_name
 from zyre.requests.balancing import Balancer
@@ -35,6 +35,8 @@ _SPELLING_TIMEOUT: Final = 1.5
 _KNOCK_DELAY: Final = 0.4
 #: If a stranger has functions, and no paired provider has appeared after this many seconds, the call fails.
 _PAIRING_TIMEOUT: Final = 1.2
+#: If an object has several providers, and all but one seem to be gone for this many seconds, that one is called.
+_TAKEOVER_DELAY: Final = 0.5
 #: How similar the differing words of the two names must be, from 0 to 1. "mvoe" and "move" just reach this.
 _MIN_SIMILARITY: Final = 0.75
 #: Maximum number of function or provider names that an error message lists.
@@ -57,6 +59,8 @@ class Wanted(NamedTuple):
     """Whether strangers may run it."""
     has_timeout: bool = False
     """Whether the program has given its own timeout. The call then waits for so long, even if strangers are here."""
+    is_object: bool = False
+    """Whether the call comes from a proxy, so that a function must not get it."""
 
 
 class _Index(NamedTuple):
@@ -155,6 +159,35 @@ class Providers:
             await new_parker().park(min(_POLL_INTERVAL, max(0.0, deadline - host.now())))
         return found
 
+    def is_object(self, provider: Peer, name: str) -> bool:
+        """Whether a provider offers an object under this name."""
+        machine = self._host.machine
+        return lists_object(machine.headers if provider.uuid == machine.identity else provider.headers, name)
+
+    async def choices(self, wanted: Wanted, deadline: float, new_parker: NewParker) -> Sequence[Peer]:
+        """Like ``wait``, but an object has exactly one provider. After a restart or move, its former node may still be
+        listed, so we wait for that one to go. Also raises SeveralProviders."""
+        host, survivor, since = self._host, None, 0.0
+        while True:
+            found = self.present(wanted) or await self.wait(wanted, deadline, new_parker)
+            if len(found) == 1 or not any(self.is_object(one, wanted.name) for one in found):
+                break
+            alive = [one for one in found if not self.balancer.seems_gone(one.uuid)]
+            if len(alive) != 1 or alive[0].uuid != survivor:
+                survivor, since = alive[0].uuid if len(alive) == 1 else None, host.now()
+            elif host.now() >= since + _TAKEOVER_DELAY:
+                found = alive
+                break
+            if host.lifecycle is not Lifecycle.RUNNING:
+                raise why_not(host.lifecycle, "call")
+            if host.now() >= deadline:
+                raise SeveralProviders(wanted.name, tuple(sorted(str(NamedPeer(one.uuid, one.name)) for one in found)))
+            host.attend()
+            await new_parker().park(min(_POLL_INTERVAL, max(0.0, deadline - host.now())))
+        if wanted.is_object and not (self.is_object(found[0], wanted.name) or _is_unlisted_guest(found[0])):
+            raise NoSuchFunction(wanted.name, f"that is an object: {found[0].name!r} has a plain function of this name")
+        return found
+
     def _candidates(self, wanted: Wanted) -> list[Peer]:
         """The peers that the call could be meant for, if they had its function."""
         peers = self._host.roster if wanted.peer is None else self._meant_by(wanted.peer)
@@ -243,7 +276,8 @@ class Providers:
         if nodes and not choosable(self._host, nodes, wanted.name, wanted.is_open):
             return f"at a paired computer; {pairing_advice(nodes, wanted.name)}. {longer}"
         if roster:
-            return f"at any of the {len(roster)} peers; a program offers it with @node.function. {longer}"
+            method = "node.object" if wanted.is_object else "@node.function"
+            return f"at any of the {len(roster)} peers; a program offers it with {method}. {longer}"
         return f"here, and this node has no peers ('zyre doctor' finds out why). {longer}"
 
 

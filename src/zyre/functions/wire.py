@@ -17,6 +17,7 @@ __all__ = [
     "DESCRIBE",
     "HEADER",
     "KIND",
+    "OBJECTS_HEADER",
     "WRONG_ARGUMENTS",
     "Description",
     "Offer",
@@ -30,6 +31,8 @@ __all__ = [
 
 #: Has the names of a node's functions, separated by spaces. It is an ordinary header, so that it crosses bridges.
 HEADER: Final = "X-FUNCTIONS"
+#: Has those names of ``HEADER`` that belong to objects. Bridges hide it from strangers because it begins like that one.
+OBJECTS_HEADER: Final = "X-FUNCTIONS-OBJECTS"
 #: The service that describes the functions of a node.
 DESCRIBE: Final = "zyre.functions"
 #: The ``kind`` of the FAULT message for a call with invalid arguments. Other kinds are names of exception classes. This
@@ -43,6 +46,7 @@ class Description(NamedTuple):
     """A function, as its provider describes it."""
 
     name: str
+    """For a member of an object: the object's name, a space, and the member's name."""
     signature: str
     """Such as ``(to: Pose, speed: float = 1.0) -> float``."""
     doc: str

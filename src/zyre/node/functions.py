@@ -1,4 +1,4 @@
-"""The methods of Node and AsyncNode that offer functions to peers, and call theirs."""
+"""The methods of Node and AsyncNode that offer functions and objects to peers, and call theirs."""
 
 from __future__ import annotations
 
@@ -16,11 +16,14 @@ from zyre.valid_names import check_group
 if TYPE_CHECKING:
     from zyre.functions.async_call import AsyncCall
     from zyre.functions.calling import Remote
-    from zyre.functions.offering import Offers
+    from zyre.functions.offering import Offered, Offers
     from zyre.functions.own_exceptions import ExceptionClasses
     from zyre.functions.results import Results
     from zyre.node.base import BaseNode
     from zyre.node.calling import AsyncCaller
+
+    # mypy refuses an abstract class or a protocol as ``type[T]``, but not as part of a union.
+    type AnyClass[T] = type[T] | type[Never]
 
     class _Options(TypedDict, total=False):
         name: str | None
@@ -35,7 +38,48 @@ if TYPE_CHECKING:
 __all__ = ["AsyncFunctions", "Functions"]
 
 
-class _Offering:
+class _OfferingObjects:
+    """The method ``object``. It has a class of its own, because it hides the built-in name from other annotations."""
+
+    def object[T](
+        self,
+        instance: T,
+        /,
+        *,
+        name: str | None = None,
+        at_once: int = 1,
+        traceback: bool = False,
+        replace: bool = False,
+        open: bool = False,
+    ) -> T:
+        """Offer the public methods and properties of an object to paired nodes, and return the object.
+
+            class Supply:
+                def set(self, volts: float) -> None:
+                    print("now at", volts)
+
+            node.object(Supply(), name="psu1")
+
+        Other nodes get a proxy with ``node.remote(Supply, name="psu1")``. Only one node may offer each name.
+
+        The calls of peers run one at a time, unless ``at_once`` allows more. The default ``name`` is that of the class.
+        ``Node.function`` explains the other arguments, and the exceptions.
+        """
+        from zyre.objects.offering import OfferedObject
+
+        if isinstance(instance, type):
+            raise InvalidType(f"node.object needs an object, and not its class: write {instance.__name__}(...)")
+        name = type(instance).__name__ if name is None else name
+        cast("_Offering", self)._offer(
+            lambda offers: OfferedObject(offers, instance, name, sends_traceback=traceback),
+            at_once,
+            replace,
+            require_flag(open),
+        )
+        return instance
+
+
+class _Offering(_OfferingObjects):
     """The method ``function``, and what ``call`` and ``remote`` of both kinds of node share."""
 
     _offers: Offers | None = None
@@ -109,22 +153,20 @@ class _Offering:
             if isinstance(function, type):
                 raise InvalidType(
                     f"{function.__name__} is a class, and node.function would not offer its methods: create the "
-                    "object, and then call node.function(the_object.method) for each"
+                    "object, and then call node.object(the_object)"
                 )
-            self._offer(function, _name_of(function, name), at_once, traceback, replace, require_flag(open))
+            own_name = _name_of(function, name)
+            self._offer(
+                lambda offers: offers.new_function(function, own_name, sends_traceback=traceback),
+                at_once,
+                replace,
+                require_flag(open),
+            )
             return function
 
         return offer if function is None else offer(function)
 
-    def _offer(
-        self,
-        function: Callable[..., object],
-        name: str,
-        at_once: int | None,
-        traceback: bool,
-        replace: bool,
-        is_open: bool,
-    ) -> None:
+    def _offer(self, make: Callable[[Offers], Offered], at_once: int | None, replace: bool, is_open: bool) -> None:
         from zyre.functions.offering import Offers
 
         node = cast("BaseNode", self)
@@ -132,16 +174,8 @@ class _Offering:
         with runtime._services_guard:
             if self._offers is None or self._offers.runtime is not runtime:  # a forked process has a new runtime
                 self._offers = Offers(runtime)
-        self._offers.add(
-            function,
-            name,
-            node.set_header,
-            at_once=at_once,
-            sends_traceback=traceback,
-            replace=replace,
-            is_open=is_open,
-        )
-        node._note(lambda copy: cast("_Offering", copy)._offer(function, name, at_once, traceback, True, is_open))
+        self._offers.add(make(self._offers), node.set_header, at_once=at_once, replace=replace, is_open=is_open)
+        node._note(lambda copy: cast("_Offering", copy)._offer(make, at_once, True, is_open))
 
     def _remote(
         self,
@@ -154,7 +188,7 @@ class _Offering:
         to_all: bool = False,
         is_open: bool = False,
         raises: ExceptionClasses = (),
-    ) -> Remote:
+    ) -> Any:
         from zyre.functions.parameters import Parameters
         from zyre.functions.providers import Wanted
         from zyre.functions.wire import check_function
@@ -168,23 +202,37 @@ class _Offering:
             from zyre.functions.own_exceptions import Expected
 
             expected = Expected(raises)
-        if callable(function):
+        names, parameters = expected.names if expected else (), None
+        if isinstance(function, type):
+            if to_all:
+                raise UsageError("an object has one provider, so remote takes no all=True for a class")
+            name = check_function(_name_of(function, name))
+        elif callable(function):
             if name is None and self._offers is not None:
                 name = self._offers.name_of(function)
             name = check_function(_name_of(function, name))
-            parameters = Parameters(function, name, expected.names if expected else ())
+            parameters = Parameters(function, name, names)
             parameters.check_stub()
         else:
-            name, parameters = check_function(name or function), None
+            name = check_function(name or function)
         wanted = Wanted(
             name,
             peer=peer if peer is None or is_name(peer) else PeerId.parse(peer),
             group=None if group is None else check_group(group),
-            may_be_misspelt=parameters is None and timeout is None,
+            may_be_misspelt=not callable(function) and timeout is None,
             is_open=require_flag(is_open),
             has_timeout=timeout is not None,
+            is_object=isinstance(function, type),
         )
-        return self._new_remote(self, wanted, parameters, timeout, retry, to_all, expected)
+
+        def new_remote(parameters: Parameters | None) -> Remote:
+            return self._new_remote(self, wanted, parameters, timeout, retry, to_all, expected)
+
+        if isinstance(function, type):
+            from zyre.objects.proxy import Proxy
+
+            return Proxy(function, name, names, new_remote, isinstance(self, AsyncFunctions))
+        return new_remote(parameters)
 
     def _new_remote(self, *arguments: Any) -> Remote:
         raise NotImplementedError
@@ -197,6 +245,12 @@ def _name_of(function: Callable[..., object], name: str | None) -> str:
     if own_name == "<lambda>":
         raise InvalidType(f"{function!r} has no name: add name=")
     return own_name
+
+
+def _callable(function: Callable[..., object] | str) -> Callable[..., object] | str:
+    if isinstance(function, type):
+        raise InvalidType(f"node.call takes no class: get a proxy with node.remote({function.__name__})")
+    return function
 
 
 class Functions(_Offering):
@@ -224,7 +278,12 @@ class Functions(_Offering):
             InvalidName, InvalidPayload: if the name is not valid, or an argument cannot be sent.
             NodeNotStarted, NodeStopped: if this node is not running.
         """
-        return self._remote(function)(*args, **kwargs)
+        return self._remote(_callable(function))(*args, **kwargs)
+
+    @overload
+    def remote[T](  # type: ignore[overload-overlap]  # a class is callable, too
+        self, function: AnyClass[T], /, **options: Unpack[_Options]
+    ) -> T: ...
 
     @overload
     def remote(
@@ -271,8 +330,8 @@ class Functions(_Offering):
         open: bool = False,
         raises: ExceptionClasses = (),
         **unknown: Never,
-    ) -> Callable[..., Any]:
-        """Return a proxy for a remote function, with options such as a timeout or the node to call.
+    ) -> Any:
+        """Return a proxy for a remote function or object, with options such as a timeout or the node to call.
 
             def move(pose: Pose, speed: float) -> float: ...
 
@@ -283,8 +342,11 @@ class Functions(_Offering):
         as its body. Such a stub supplies its defaults, checks the arguments, and converts the result to the annotated
         return type. Type checkers can then check your calls, too.
 
+        If you pass a class, you get a proxy for an object that a node offers with ``node.object``. The methods and
+        properties of the class are its stubs.
+
         Args:
-            name: the name under which the function is offered, if the Python function has another one.
+            name: the name under which it is offered, if the Python function or class has another one.
             peer: the name or uuid of the only node that may run it. If its computer is not paired, a name needs
                 ``open=True``.
             group: a group, if only its members may run it.
@@ -318,7 +380,12 @@ class AsyncFunctions(_Offering):
 
         If the task is cancelled, the provider is told to stop.
         """
-        return cast("AsyncCall", self._remote(function)(*args, **kwargs))
+        return cast("AsyncCall", self._remote(_callable(function))(*args, **kwargs))
+
+    @overload
+    def remote[T](  # type: ignore[overload-overlap]  # a class is callable, too
+        self, function: AnyClass[T], /, **options: Unpack[_Options]
+    ) -> T: ...
 
     @overload
     def remote(
@@ -367,9 +434,9 @@ class AsyncFunctions(_Offering):
         open: bool = False,
         raises: ExceptionClasses = (),
         **unknown: Never,
-    ) -> Callable[..., Any]:
-        """Return a local function that calls a function of the network. Use its calls with ``await``, or with ``async
-        for`` if it is a generator. ``Node.remote`` explains the arguments."""
+    ) -> Any:
+        """Return a proxy for a remote function or object. Use its calls and properties with ``await``, and generators
+        with ``async for``. ``Node.remote`` explains the arguments."""
         if unknown:
             refuse_keywords("remote", self.remote, unknown)
         return self._remote(function, name, peer, group, timeout, retry, all, open, raises)

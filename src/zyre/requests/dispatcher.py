@@ -145,6 +145,8 @@ class Calls:
         """Whether the node is about to stop, so that it accepts no more requests."""
         self.needed_to_end: set[str] = set()
         """The services that an ending node still offers, because it needs them to finish its own work."""
+        self.after_end: list[Callable[[], object]] = []
+        """Called when the node has stopped."""
         self._stopped = False
         self._defect: BaseException | None = None
         self._idle: list[Parker] = []
@@ -251,6 +253,19 @@ class Calls:
         with self._mutex:
             self._serving.count_wait(job, change)
             self._call_worker_if_needed()
+
+    def rest(self, job: Job) -> None:
+        """Let other calls of a service run until the next step of its generator."""
+        with self._mutex:
+            self._serving.rest(job)
+            self._call_worker_if_needed()
+        if job.queue.waiting and job.queue.service.in_loop and self.runner is not None:
+            self.runner.launch(self)
+
+    def resume(self, job: Job, waker: Waker) -> None:
+        """Call ``waker`` when a generator that rests may take its next step."""
+        with self._mutex:
+            self._serving.resume(job, waker)
 
     # -- calls to other nodes ------------------------------------------------------------------------------------
 
@@ -582,6 +597,8 @@ class Calls:
                 self._watchdog.watch(self._check)  # this check ends the watchdog's thread without delay
         self._cancel(jobs)
         self.streams.on_stopped()
+        for function in self.after_end:
+            function()
 
     def abandon(self) -> None:
         """End all requests in a forked process, and replace the lock. The threads that were waiting, or held the lock,

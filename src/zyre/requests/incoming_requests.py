@@ -46,13 +46,17 @@ class Service(NamedTuple):
 class ServiceQueue:
     """The open requests for one service name. The queue survives when the program replaces the service's function."""
 
-    __slots__ = ("size_bytes", "of_peer", "running", "service", "stuck", "threads", "waiting")
+    __slots__ = ("size_bytes", "of_peer", "resting", "resuming", "running", "service", "stuck", "threads", "waiting")
 
     def __init__(self, service: Service) -> None:
         self.service = service
         self.waiting: dict[Job, None] = {}
         """The requests that have not begun, in the order of their arrival."""
         self.running: set[Job] = set()
+        self.resting: set[Job] = set()
+        """The generators that have given up their place among the ``running`` calls until their next step."""
+        self.resuming: dict[Job, tuple[int, Callable[[], object]]] = {}
+        """Those that wait for a place. Each has the number of the last request that comes before it, and its waker."""
         self.threads: set[Job] = set()
         """The requests that count against ``Limits.service_threads``, because their thread is running the function or
         sending the reply."""
@@ -156,7 +160,7 @@ class Serving:
     def _exceeded_limit(self, job: Job) -> str:
         """Return the name of the limit that a new request would exceed, or "" if the request can be accepted."""
         limits, queue = self._limits, job.queue
-        if len(queue.waiting) + len(queue.running) >= limits.service_requests:
+        if len(queue.waiting) + len(queue.running) + len(queue.resting) >= limits.service_requests:
             return "open requests"
         if queue.of_peer.get(job.request.peer, 0) >= limits.service_requests_of_peer:
             return "open requests from this node"
@@ -216,6 +220,30 @@ class Serving:
         if not job.service.in_loop:
             job.queue.threads.add(job)
             self._in_threads.add(job)
+        if job.queue.resuming:
+            self._resume_generators(job.queue)
+
+    def rest(self, job: Job) -> None:
+        """Let other calls run until the next step of a generator."""
+        job.queue.running.remove(job)
+        job.queue.resting.add(job)
+        self._resume_generators(job.queue)
+
+    def resume(self, job: Job, waker: Callable[[], object]) -> None:
+        """Undo ``rest`` as soon as the earlier requests have begun and a place is free, and then call ``waker``."""
+        job.queue.resuming[job] = self.received, waker
+        self._resume_generators(job.queue)
+
+    def _resume_generators(self, queue: ServiceQueue) -> None:
+        at_once = queue.service.at_once
+        while queue.resuming and (at_once is None or len(queue.running) < at_once):
+            job, (last_earlier, waker) = next(iter(queue.resuming.items()))
+            if queue.waiting and next(iter(queue.waiting)).number <= last_earlier:
+                return
+            del queue.resuming[job]
+            queue.resting.remove(job)
+            queue.running.add(job)
+            waker()
 
     def _leave_queue(self, job: Job) -> None:
         del job.queue.waiting[job]
@@ -246,11 +274,16 @@ class Serving:
         queue.size_bytes -= job.size_bytes
         if (left := queue.of_peer.pop(peer) - 1) > 0:
             queue.of_peer[peer] = left
-        if job.running:
-            queue.running.remove(job)
-            queue.stuck.discard(job)
-        else:
+        if not job.running:
             self._leave_queue(job)
+        elif job in queue.resting:
+            queue.resting.remove(job)
+            queue.resuming.pop(job, None)
+        else:
+            queue.running.remove(job)
+        queue.stuck.discard(job)
+        if queue.resuming:
+            self._resume_generators(queue)
 
     def release_thread(self, job: Job) -> None:
         """Stop counting the thread that has served ``job`` against the limit on service threads. Called once the reply
@@ -308,7 +341,7 @@ def _why_full(queue: ServiceQueue) -> str:
     requests. Returns "" for an ordinary burst of requests."""
     if queue.stuck:
         return ", because calls of this service are stuck (its log names the line)"
-    if streams := sum(job.stream is not None for job in queue.running):
+    if streams := sum(job.stream is not None for job in queue.running | queue.resting):
         return (
             f", because {streams} streams of this function are open (close those that are not needed, or raise "
             "Limits.service_requests_of_peer and Limits.service_requests)"

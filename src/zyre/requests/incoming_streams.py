@@ -2,6 +2,9 @@
 
 Across a bridge, items are best-effort messages. If an item is lost there, the stream ends with ``StreamBroken`` after a
 minute. An exception of the generator can also overtake earlier items that are larger than 1 MiB.
+
+A stream *in lockstep* gives credit for one item, and only when a reader waits for it. If it is closed early, it remains
+*closing* until the provider has confirmed that the generator has ended.
 """
 
 from __future__ import annotations
@@ -12,14 +15,15 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from zyre.errors import CallError
+from zyre.errors import CallError, ServiceError
 from zyre.identity import PeerId
 from zyre.requests.pending import error_of
-from zyre.requests.wire import Credit, End, Fault, Item, Reason
+from zyre.requests.wire import Credit, End, Fault, Item, Reason, encode_cancel, encode_credit
 
 if TYPE_CHECKING:
     from zyre.config import Limits
     from zyre.requests.dispatcher import Calls
+    from zyre.waiting.parkers import NewParker
 
 __all__ = ["RETRANSMIT_INTERVAL", "IncomingStream", "broken"]
 
@@ -32,12 +36,13 @@ _MAX_WINDOW_ITEMS: Final = 1024
 #: have overtaken. So we declare it lost only after this many periods of ``RETRANSMIT_INTERVAL``, which is long enough
 #: for 7 MB to cross a bridge with 1 Mbit/s.
 _MAX_MISSES: Final = 60
+_BROKEN: Final = "StreamBroken"
 _TOO_MANY: Final = "it has sent more items than the caller has allowed"
 
 
 def broken(id: int, why: str) -> Fault:
     """Return the error for a stream that ends early for a reason other than an exception of its generator."""
-    return Fault(id, Reason.RAISED, "StreamBroken", why)
+    return Fault(id, Reason.RAISED, _BROKEN, why)
 
 
 class IncomingStream:
@@ -66,12 +71,30 @@ class IncomingStream:
         """The latest credit that was granted to the provider: the total number of items and bytes that it may send."""
         self.is_best_effort = False
         """Whether items may be lost or overtaken. The reader sets this before it gives the first credit."""
+        self.closing_timeout: float | None = None
+        """Seconds for which ``close`` waits for the provider. None unless the stream is in lockstep."""
+        self.is_closing = False
+        self._new_closing_error: Callable[[], BaseException] | None = None
         self._early: dict[int, tuple[Item | End, tuple[bytes, ...]]] = {}
         """The reorder buffer: best-effort messages that arrived before an earlier item, by their numbers."""
         self._early_bytes = 0
         self._is_end_early = False
         self._is_provider_waiting = False
         self._misses = 0
+
+    def run_in_lockstep(self, closing_timeout: float) -> None:
+        """Call this before the first credit is sent."""
+        self.closing_timeout, self.credit = closing_timeout, Credit(self.id, 0, 0)
+
+    def ask_for_item(self) -> bool:
+        """In lockstep, allow the item for which a reader waits. Returns True if the caller must send ``credit``."""
+        if self.closing_timeout is None:
+            return False
+        with self._lock:
+            is_due = not (self._items or self.has_ended) and self.credit.items <= self._received_items
+            if is_due:
+                self.credit = Credit(self.id, self._received_items + 1, self._received_bytes + 1)
+            return is_due
 
     def on_fault(self, fault: Fault) -> None:
         # If the stream's END message has overtaken some items, the provider has already forgotten the stream, and
@@ -152,17 +175,47 @@ class IncomingStream:
         with self._lock:
             if not self.has_ended:
                 self.new_error, self.has_ended = new_error, True
-                self._wake()
+            elif self.is_closing:
+                self._new_closing_error, self.is_closing = new_error, False
+            self._wake()
 
     def discard(self, new_error: Callable[[], BaseException] | None) -> bool:
         """End the stream, and drop its unread items. Returns whether the stream was still open, in which case the
         provider must be sent CANCEL."""
         with self._lock:
             was_open = not self.has_ended
+            self.is_closing |= was_open and self.closing_timeout is not None
             self.new_error, self.has_ended = new_error, True
             self._items.clear()
             self._wake()
         return was_open
+
+    def drop(self) -> None:
+        """End an open stream that has lost its last reader. This takes no lock, so it is safe in ``__del__``."""
+        self.is_closing, self.has_ended = self.closing_timeout is not None, True
+
+    async def wait_until_closed(self, deadline: float, new_parker: NewParker) -> bool:
+        """Wait while the stream is closing. Returns False at the deadline."""
+        host = self.calls.host
+        while self.is_closing and (left := deadline - host.now()) > 0:
+            parker = new_parker()
+            if self.park(wake := parker.wake):
+                try:
+                    host.attend()
+                    if not await parker.park(min(left, RETRANSMIT_INTERVAL)):
+                        # The provider replies to the credit if it has forgotten the stream.
+                        for message in (encode_cancel(self.id), encode_credit(self.credit)):
+                            self.calls.send_or_drop(self.peer, (message,))
+                finally:
+                    self.unpark(wake)
+        return not self.is_closing
+
+    def take_closing_error(self) -> BaseException | None:
+        """Return, once, why the generator has not closed properly: its ``finally`` has raised, or its node is gone."""
+        new_error, self._new_closing_error = self._new_closing_error, None
+        error = None if new_error is None else new_error()
+        # A provider sends StreamBroken only when its generator has ended.
+        return None if isinstance(error, ServiceError) and error.kind == _BROKEN else error
 
     def abandon(self) -> None:
         """Replace the lock in a forked process, and forget the threads of the parent process."""
@@ -180,9 +233,13 @@ class IncomingStream:
             content = self._items.popleft()
             self._read_items += 1
             self._read_bytes += sum(map(len, content))
-            is_credit_due = not self.has_ended and (
-                self.credit.items - self._read_items <= self._window_items // 2
-                or self.credit.size_bytes - self._read_bytes <= self._window_bytes // 2
+            is_credit_due = (
+                not self.has_ended
+                and self.closing_timeout is None
+                and (
+                    self.credit.items - self._read_items <= self._window_items // 2
+                    or self.credit.size_bytes - self._read_bytes <= self._window_bytes // 2
+                )
             )
             if is_credit_due:
                 self.credit = Credit(
@@ -193,7 +250,7 @@ class IncomingStream:
     def park(self, waker: Callable[[], object]) -> bool:
         """Call ``waker`` once when an item arrives or the stream ends. Returns False if there is no need to wait."""
         with self._lock:
-            if self._items or self.has_ended:
+            if (self._items or self.has_ended) and not self.is_closing:
                 return False
             self._wakers.append(waker)
             return True

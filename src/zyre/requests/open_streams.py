@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from zyre.core.driver import Sink
     from zyre.requests.dispatcher import Calls
     from zyre.requests.outgoing_streams import OutgoingStream
+    from zyre.waiting.parkers import NewParker
 
 __all__ = ["Streams"]
 
@@ -57,6 +58,8 @@ class Streams:
         self._lock = threading.Lock()
         self._incoming: WeakValueDictionary[tuple[PeerId, int], IncomingStream] = WeakValueDictionary()
         self._outgoing: dict[tuple[PeerId, int], OutgoingStream] = {}
+        self._closing: dict[IncomingStream, None] = {}
+        """The streams in lockstep that were closed early, and may not be confirmed yet. It is used without the lock."""
         self._last_unwanted: object = None
         """The peer, the stream id and the time interval of the last unwanted item. This limits how often CANCEL is sent
         in reply."""
@@ -66,6 +69,22 @@ class Streams:
         with self._lock:
             stream = self._incoming[peer, id] = IncomingStream(self._calls, self._limits, peer, id, service)
         return stream
+
+    def keep_closing(self, stream: IncomingStream) -> None:
+        """Keep a stream while it is closing. This takes no lock, so it is safe to call from ``__del__``."""
+        for earlier in self._closing.copy():
+            if not earlier.is_closing:
+                self._closing.pop(earlier, None)
+        if stream.is_closing:
+            self._closing[stream] = None
+
+    async def wait_for_closing(self, peer: PeerId, service: str, deadline: float, new_parker: NewParker) -> None:
+        """Wait until a service has ended the generators that this node has left. A program that leaves a loop expects
+        its next call to run after the generator's ``finally``."""
+        for stream in self._closing.copy():
+            if stream.peer == peer and stream.service == service:
+                await stream.wait_until_closed(deadline, new_parker)
+                self._closing.pop(stream, None)
 
     def is_best_effort(self, peer: PeerId) -> bool:
         """Whether streams from and to a peer must use best-effort messages, because reliable ones are not available.
@@ -93,6 +112,8 @@ class Streams:
         stream = self._incoming.get((peer, message.id))
         if stream is not None and not stream.has_ended:
             stream.on_item(message, content)
+        elif stream is not None and isinstance(message, End):
+            stream.end(None)  # the generator has returned before our CANCEL arrived
         elif isinstance(message, Item) and (unwanted := (peer, message.id, self._interval())) != self._last_unwanted:
             # An item has arrived for a stream that we have closed. Usually it was already in flight, but our CANCEL may
             # also have been lost. So repeat the CANCEL, but only once per ``RETRANSMIT_INTERVAL``, not for each item.

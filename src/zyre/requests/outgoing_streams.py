@@ -2,10 +2,14 @@
 
 The generator runs in the thread or task of its request, from its start to its ``finally``. That thread does not count
 against ``Limits.service_threads``, so that open streams do not block other calls.
+
+A stream *in lockstep* counts against ``at_once`` only while its generator computes an item or closes. It also confirms
+a cancellation, once the generator's ``finally`` has run.
 """
 
 from __future__ import annotations
 
+import operator
 import threading
 from collections.abc import AsyncGenerator, Callable, Generator
 from contextlib import aclosing, closing, suppress
@@ -17,6 +21,7 @@ from zyre.errors import UsageError, ZyreError
 from zyre.fates import Fate
 from zyre.requests.incoming_streams import RETRANSMIT_INTERVAL, broken
 from zyre.requests.nested_requests import current_call
+from zyre.requests.values import RunStep
 from zyre.requests.wire import Credit, End, Item, encode_end, encode_fault, encode_item, encode_stream
 from zyre.support.event_loop import checkpoint
 from zyre.waiting.parkers import Interruption, NewParker, in_thread, run
@@ -36,12 +41,14 @@ _RETRY_INTERVAL: Final = 0.1
 _NO_MORE: Final = object()
 
 
-def send_items(generator: Generator[Any, Any, Any], encode: _Encode) -> None:
+def send_items(
+    generator: Generator[Any, Any, Any], encode: _Encode, in_lockstep: bool = False, run_step: RunStep = operator.call
+) -> None:
     """Reply to the request that this thread serves with the items of a generator, and close the generator. Exceptions
     of the generator propagate. Raises UsageError if the caller does not accept a stream."""
-    with closing(generator):
+    try:
         calls, job = _current_request()
-        stream = OutgoingStream(calls, job, in_thread(calls.host))
+        stream = OutgoingStream(calls, job, in_thread(calls.host), in_lockstep)
         interruption = Interruption(lambda: not job.is_wanted())
 
         def cancel() -> None:
@@ -49,7 +56,9 @@ def send_items(generator: Generator[Any, Any, Any], encode: _Encode) -> None:
             interruption.wake()
 
         job.cancel = cancel
-        run(_send_all(stream, partial(interruption.advance, generator, _NO_MORE), encode))
+        run(_send_all(stream, partial(run_step, partial(interruption.advance, generator, _NO_MORE)), encode))
+    finally:
+        run_step(generator.close)
 
 
 async def _send_all(stream: OutgoingStream, next_item: Callable[[], object], encode: _Encode) -> None:
@@ -61,14 +70,16 @@ async def _send_all(stream: OutgoingStream, next_item: Callable[[], object], enc
         await stream.send(encode(item))
 
 
-async def send_items_in_task(generator: AsyncGenerator[Any, Any] | Generator[Any, Any, Any], encode: _Encode) -> None:
+async def send_items_in_task(
+    generator: AsyncGenerator[Any, Any] | Generator[Any, Any, Any], encode: _Encode, in_lockstep: bool = False
+) -> None:
     """Like ``send_items``, for a service that is a coroutine function."""
     items = generator if isinstance(generator, AsyncGenerator) else _as_async(generator)
     async with aclosing(items):
         calls, job = _current_request()
         runner, is_in_generator = calls.runner, False
         assert runner is not None
-        stream = OutgoingStream(calls, job, new_async_parker)
+        stream = OutgoingStream(calls, job, new_async_parker, in_lockstep)
 
         def cancel() -> None:
             # Cancel the task only while it is inside the generator. If it is waiting for credit or sending, just wake
@@ -119,7 +130,7 @@ class OutgoingStream:
     """Sends the reply to a running request as a stream of items. Only one thread or task may send; it waits with the
     parkers from ``new_parker``. The code that runs the request must call ``end``."""
 
-    def __init__(self, calls: Calls, job: Job, new_parker: NewParker) -> None:
+    def __init__(self, calls: Calls, job: Job, new_parker: NewParker, in_lockstep: bool = False) -> None:
         self.peer = job.request.peer
         self.id = job.id
         self.sent_items = 0
@@ -132,6 +143,8 @@ class OutgoingStream:
         self._credit = Credit(job.id, 0, 0)
         self._waker: Callable[[], object] | None = None
         self._why_aborted = ""
+        self._in_lockstep = in_lockstep
+        self._is_resting = False
         job.stream = self
         job.request._deadline = float("inf")
         calls.count_wait(job, +1)
@@ -182,6 +195,7 @@ class OutgoingStream:
 
     async def wait_for_credit(self) -> bool:
         """Wait until the caller has granted credit for another item. Returns False if the stream is cancelled."""
+        self._rest()
         while self._must_wait():
             parker = self._new_parker()
             with self._lock:
@@ -191,11 +205,22 @@ class OutgoingStream:
             self._calls.host.attend()
             if not await parker.park(RETRANSMIT_INTERVAL):
                 self._offer()
+        if self._is_resting:
+            parker = self._new_parker()
+            self._calls.resume(self._job, parker.wake)
+            await parker.park(None)
+            self._is_resting = False
         return self._job.is_wanted()
+
+    def _rest(self) -> None:
+        if self._in_lockstep and not self._is_resting:
+            self._is_resting = True
+            self._calls.rest(self._job)
 
     async def send(self, frames: tuple[bytes, ...]) -> None:
         """Send an item, and wait while the queue to the caller is full. Credit limits each stream, but many streams
         together can still fill that queue."""
+        self._rest()
         content = (encode_item(Item(self.id, self.sent_items)), *frames)
         parker = None
         while self._job.is_wanted() and self._is_blocked(content):
@@ -228,7 +253,7 @@ class OutgoingStream:
         """Send the stream's last message, END or FAULT. If the queue is full, another thread sends it later.
         ``failure`` is the encoded FAULT if the generator has raised an exception."""
         content = failure or self._last_message()
-        is_needed = self._job.is_wanted() or self._why_aborted
+        is_needed = self._job.is_wanted() or self._why_aborted or self._in_lockstep
         if not (is_needed and self._is_blocked(content) and self._calls.host.spawn(partial(self._end_later, content))):
             self._forget()
 

@@ -8,14 +8,14 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from zyre.errors import CallError, UsageError
+from zyre.errors import CallError, RequestTimeout, UsageError
 from zyre.requests.incoming_streams import RETRANSMIT_INTERVAL
 from zyre.requests.nested_requests import current_call
 from zyre.requests.values import StreamReply
 from zyre.requests.wire import encode_cancel, encode_credit
 from zyre.support.closing import Closing
 from zyre.support.event_loop import checkpoint, running_trio
-from zyre.waiting.parkers import NewParker, in_thread_for_item, run
+from zyre.waiting.parkers import NewParker, in_thread, in_thread_for_item, run
 from zyre.waiting.waits import TURN, new_async_parker
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ _INTERRUPTED: Final = (
 
 class _BaseItems[T]:
     """The common part of the iterators over a stream. Creating one sends the first credit, which starts the remote
-    generator. ``decode`` converts the frames of an item."""
+    generator, unless the stream is in lockstep. ``decode`` converts the frames of an item."""
 
     def __init__(self, reply: StreamReply, decode: Callable[[tuple[bytes, ...]], T]) -> None:
         self._stream = reply.stream
@@ -40,11 +40,25 @@ class _BaseItems[T]:
         self._kept_node = self._calls.host.owner()
         self._decode = decode
         self._stream.is_best_effort = self._calls.streams.is_best_effort(self._stream.peer)
-        self._send_credit()
+        if self._stream.credit.items:
+            self._send_credit()
 
     def close(self) -> None:
         """Stop reading. The provider closes its generator, which runs its ``finally`` blocks."""
         self._close(None)
+
+    async def _close_and_wait(self, new_parker: NewParker) -> None:
+        """Close the stream. In lockstep, also wait until the generator has ended. Raises CallError."""
+        stream = self._stream
+        self._close(None)
+        if (timeout := stream.closing_timeout) is None:
+            return
+        if not await stream.wait_until_closed(self._calls.host.now() + timeout, new_parker):
+            late = RequestTimeout(stream.service, stream.peer, timeout)
+            late._remedy = "its generator has not ended yet. If it needs more time, use node.remote(..., timeout=60)"
+            raise late
+        if isinstance(error := stream.take_closing_error(), CallError):
+            raise stream.convert_error(error)
 
     def _close_with_error(self) -> None:
         """Close the stream, and make later reads raise UsageError. Otherwise a later read would mistake the truncated
@@ -53,10 +67,13 @@ class _BaseItems[T]:
 
     def _close(self, new_error: Callable[[], BaseException] | None) -> None:
         if self._stream.discard(new_error):
+            self._calls.streams.keep_closing(self._stream)
             self._calls.send_or_drop(self._stream.peer, (encode_cancel(self._stream.id),))
 
     def __del__(self) -> None:
         if not self._stream.has_ended:
+            self._stream.drop()
+            self._calls.streams.keep_closing(self._stream)
             self._calls.streams.cancel_soon(self._stream.peer, self._stream.id)
 
     def _send_credit(self) -> None:
@@ -76,6 +93,8 @@ class _BaseItems[T]:
             has_ended = self._stream.has_ended
             if (content := self._take()) is not None or has_ended:
                 return content
+            if self._stream.ask_for_item():
+                self._send_credit()
             await self._wait(new_parker)
 
     async def _wait(self, new_parker: NewParker) -> None:
@@ -110,6 +129,11 @@ class Items[T](_BaseItems[T], Closing):
     If the generator raises an exception, the iteration raises ServiceError after the earlier items. If the provider
     disappears, it raises PeerGone. ``close``, the end of a ``with`` block, and dropping this object end the generator.
     """
+
+    def close(self) -> None:
+        """Stop reading. The provider closes its generator, which runs its ``finally`` blocks. If the generator belongs
+        to an object, this waits for them, and raises a CallError if they fail or if their end is not confirmed."""
+        run(self._close_and_wait(in_thread(self._calls.host)))
 
     def __iter__(self) -> Self:
         return self
@@ -172,14 +196,14 @@ class AsyncItems[T](_BaseItems[T]):
                 self._unwatch()
 
     async def aclose(self) -> None:
-        """The same as ``close``, under the name that ``contextlib.aclosing`` uses."""
-        self.close()
+        """Like ``close``. If the generator belongs to an object, this also waits for its ``finally`` blocks."""
+        await self._close_and_wait(new_async_parker)
 
     async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *error: object) -> None:
-        self.close()
+        await self.aclose()
 
 
 def _close_if_cancelled(reference: weakref.ref[AsyncItems[Any]], task: asyncio.Task[Any]) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from zyre.identity import PeerId
 from zyre.payload import Payload
@@ -13,7 +13,10 @@ from zyre.support.plain_text import safe
 if TYPE_CHECKING:
     from zyre.requests.incoming_streams import IncomingStream
 
-__all__ = ["Failure", "Reply", "Request", "StreamReply"]
+__all__ = ["Failure", "Reply", "Request", "RunStep", "StreamReply"]
+
+#: Calls a function without arguments, perhaps in another thread, and returns its result.
+type RunStep = Callable[[Callable[[], Any]], Any]
 
 
 @dataclass(frozen=True, slots=True)

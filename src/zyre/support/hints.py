@@ -14,7 +14,7 @@ HINTS: Final[Mapping[str, Mapping[str, str]]] = {
         "barrier": "use node.group(GROUP).barrier(NAME, SIZE)",
         "elect election campaign is_leader": "use contest() and leader() of node.group(GROUP)",
         "submit enqueue delay apply_async send_task queue": "use node.jobs(...).put(...)",
-        "task expose register rpc create_service": "offer a function with @node.function",
+        "task expose register rpc create_service": "offer a function with @node.function, or use node.object(OBJECT)",
         "proxy create_client lookup": "use node.remote(NAME), or node.call(NAME, ...)",
         "emit broadcast create_publisher": "use node.publish(TOPIC, VALUE)",
         "send": "use node.publish(TOPIC, VALUE), or node.whisper(PEER, ...) for one peer",

@@ -77,14 +77,14 @@ def run[T](coroutine: Coroutine[Any, Any, T]) -> T:
 
 
 class Interruption:
-    """Ends a generator that this thread runs, even while it waits for an item, such as a subscription's next message.
+    """Ends a generator that a thread runs, even while it waits for an item, such as a subscription's next message.
 
     Once ``is_due`` returns True, that wait raises GeneratorExit, as a ``yield`` does in a closed generator. This
     happens only once, and never in a call or while sending, so that ``finally`` blocks can do their work.
     """
 
     def __init__(self, is_due: Callable[[], bool]) -> None:
-        self.is_due, self.thread = is_due, threading.get_ident()
+        self.is_due, self.thread = is_due, 0
         self.has_happened = False
         self.waker: Waker | None = None
 
@@ -95,7 +95,7 @@ class Interruption:
 
     def advance[T](self, generator: Iterator[T], end: T) -> T:
         """Like ``next(generator, end)``. If the generator is interrupted, the result is ``end``, too."""
-        outer = _interruption.set(self)
+        outer, self.thread = _interruption.set(self), threading.get_ident()
         try:
             return next(generator, end)
         except GeneratorExit:

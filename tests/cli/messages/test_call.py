@@ -9,6 +9,7 @@ import click
 import pytest
 
 from tests.cli.command import Command, run, run_among
+from tests.objects.supplies import Supply
 from tests.support.patience import PATIENCE
 from zyre.cli.messages.call_arguments import read_arguments
 
@@ -150,3 +151,23 @@ def test_all_providers_and_services_can_be_called(arm, make_node, place):
     spare.service("add", codec="json")(lambda request: sum(request.json()))
     assert run_among(2, "call", "move", '{"x": 1, "y": 2}', "--all", *place) == (0, ["arm: 3.0", "spare: 3.0"], "")
     assert run_among(2, "call", "add", "[1, 2]", *place) == (0, ["3"], "")
+
+
+@pytest.mark.slow
+def test_an_object_is_listed_and_called(make_node, call):
+    supply = make_node("bench").object(Supply(), name="psu")
+    members = call("psu")[1]
+    assert call()[1] == members
+    assert [line for line in members if not line.startswith(" ")] == [
+        "psu label(text: str) -> str",
+        "psu limit: float (writable)",
+        "psu model: str",
+        "psu ramp(to: float, seconds: float = 0.0, closing: float = 0.0) -> Iterator[float]",
+        "psu set(volts: float, *, seconds: float = 0.0) -> Reading",
+        "psu volts: float",
+    ]
+    assert "    The present voltage." in members
+    assert call("psu", "label", "42") == (0, ["42"], "")
+    assert call("psu", "limit", "5") == (0, [], "")
+    assert call("psu", "ramp", "to=2") == (0, ["1.0", "2.0"], "")
+    assert (supply.volts, supply.limit) == (2, 5)

@@ -24,7 +24,7 @@ from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.terminal import say, warn
 from zyre.cli.common.waiting import let_others_answer, skip_events, wait_for, wait_for_all_peers
 from zyre.cli.messages.call_arguments import read_arguments
-from zyre.cli.messages.call_offers import description_of, print_offers, services_of
+from zyre.cli.messages.call_offers import descriptions_of, print_function, print_offers, services_of
 from zyre.conversion import to_frames
 from zyre.functions.directory import announced_in, offered
 from zyre.functions.providers import Providers, Wanted
@@ -93,6 +93,7 @@ def call(
     zyre call                                    what is there?
     zyre call add 1 2
     zyre call move '{"x": 1, "y": 2}' speed=0.5
+    zyre call psu1 set 3.3                       a method of an object
     zyre call tail syslog --peer router          prints a stream as it comes
 
     An ARGUMENT is JSON, or else a text. Exit code 1 if the function is missing or fails, and 2 if it refuses the
@@ -172,12 +173,20 @@ def _call(node: zyre.Node, name: str, words: Sequence[str], choice: _Choice, as_
     wanted = Wanted(
         name, peer, choice.group, may_be_misspelt=choice.timeout is None, has_timeout=choice.timeout is not None
     )
-    description = description_of(node, name, run(Providers(node).wait(wanted, deadline, in_thread(host))))
+    providers = run(Providers(node).wait(wanted, deadline, in_thread(host)))
+    parts = descriptions_of(node, name, providers)
+    is_object = bool(parts) and "" not in parts
+    if is_object and not words:
+        for part in parts.values():
+            print_function(part, providers, as_json)
+        return
+    member, words = (words[:1], words[1:]) if is_object else ((), words)
+    description = parts.get("".join(member))
     if choice.to_all and description is not None and description.is_stream:
         raise click.UsageError(f"{name} is a stream, which comes from one provider: replace --all by --peer NAME")
     positional, named = read_arguments(words, description.parameters if description else ())
     try:
-        result = remote(*positional, **named)
+        result = remote(*member, *positional, **named)
     except zyre.InvalidArguments as error:
         raise _Refused(str(error)) from None
     if choice.to_all:

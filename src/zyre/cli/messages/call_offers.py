@@ -6,7 +6,7 @@ import shutil
 import sys
 import textwrap
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
@@ -22,7 +22,7 @@ from zyre.support.plain_text import safe
 from zyre.vitals import Watch
 from zyre.vitals.selection import MAX_WATCHED_PEERS
 
-__all__ = ["description_of", "print_offers", "services_of"]
+__all__ = ["descriptions_of", "print_function", "print_offers", "services_of"]
 
 #: Seconds to wait for descriptions and for the names of services. The command also works without them.
 _DESCRIPTION_TIMEOUT: Final = 2.0
@@ -48,9 +48,14 @@ def _descriptions(node: zyre.Node, peer: zyre.Peer) -> dict[str, Description]:
         return {}
 
 
-def description_of(node: zyre.Node, name: str, providers: Sequence[zyre.Peer]) -> Description | None:
-    """Ask one of the providers for the description of a function."""
-    return _descriptions(node, providers[0]).get(name)
+def descriptions_of(node: zyre.Node, name: str, providers: Sequence[zyre.Peer]) -> dict[str, Description]:
+    """Ask one of the providers to describe a function, or the members of an object. The keys are the names of the
+    members, or an empty text for a function."""
+    return _parts_of(name, _descriptions(node, providers[0]))
+
+
+def _parts_of(name: str, descriptions: Mapping[str, Description]) -> dict[str, Description]:
+    return {key.partition(" ")[2]: one for key, one in descriptions.items() if key.partition(" ")[0] == name}
 
 
 def services_of(node: zyre.Node, peers: Sequence[zyre.Peer]) -> dict[str, list[zyre.Peer]]:
@@ -82,18 +87,18 @@ def services_of(node: zyre.Node, peers: Sequence[zyre.Peer]) -> dict[str, list[z
 
 def _functions_of(node: zyre.Node, is_wanted: Callable[[zyre.Peer], bool]) -> list[tuple[Description, list[zyre.Peer]]]:
     """Return the offered functions, sorted by name, each with the peers that offer it. If peers offer a function with
-    different signatures, it has one entry per signature."""
+    different signatures, it has one entry per signature. An object has one for each member."""
     providers = {name: list(filter(is_wanted, peers)) for name, peers in sorted(offered(node).items())}
     asked = list({peer for peers in providers.values() for peer in peers[:_MAX_QUERIED_PROVIDERS]})
     with ThreadPoolExecutor(_MAX_QUERIED_PROVIDERS) as pool:
         answers = dict(zip(asked, pool.map(lambda peer: _descriptions(node, peer), asked), strict=True))
     entries: dict[tuple[str, str], tuple[Description, list[zyre.Peer]]] = {}
     for name, peers in providers.items():
-        described = {peer: answers[peer][name] for peer in peers if name in answers.get(peer, {})}
-        usual = next(iter(described.values()), Description(name, "(...)", "", False, []))
+        described = {peer: parts for peer in peers if (parts := _parts_of(name, answers.get(peer, {})))}
+        usual = next(iter(described.values()), {"": Description(name, "(...)", "", False, [])})
         for peer in peers:
-            description = described.get(peer, usual)
-            entries.setdefault((name, description.signature), (description, []))[1].append(peer)
+            for description in described.get(peer, usual).values():
+                entries.setdefault((description.name, description.signature), (description, []))[1].append(peer)
     return list(entries.values())
 
 
@@ -101,11 +106,7 @@ def print_offers(node: zyre.Node, is_wanted: Callable[[zyre.Peer], bool], as_jso
     """List the functions and services of the wanted peers. Returns False if there are none."""
     functions = _functions_of(node, is_wanted)
     for function, providers in functions:
-        if as_json:
-            details = {"signature": function.signature, "doc": function.doc, "stream": function.is_stream}
-            JsonOutput().result("function", "", name=function.name, **details, providers=_names(providers))
-        else:
-            _print_entry(function.name + function.signature, function.doc.strip().partition("\n")[0], providers)
+        print_function(function, providers, as_json)
     services = services_of(node, list(filter(is_wanted, node.peers)))
     for name, providers in sorted(services.items()):
         if as_json:
@@ -113,6 +114,15 @@ def print_offers(node: zyre.Node, is_wanted: Callable[[zyre.Peer], bool], as_jso
         else:
             _print_entry(name, "A service: each argument is one frame of the request.", providers)
     return bool(functions or services)
+
+
+def print_function(function: Description, providers: Sequence[zyre.Peer], as_json: bool) -> None:
+    """Print the entry of a function, or of an object's member."""
+    if as_json:
+        details = {"signature": function.signature, "doc": function.doc, "stream": function.is_stream}
+        JsonOutput().result("function", "", name=function.name, **details, providers=_names(providers))
+    else:
+        _print_entry(function.name + function.signature, function.doc.strip().partition("\n")[0], providers)
 
 
 def _names(peers: Sequence[zyre.Peer]) -> list[str]:

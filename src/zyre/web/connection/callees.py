@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from zyre.errors import UsageError
-from zyre.functions.directory import providers_in
+from zyre.functions.directory import providers_in, require_one_object
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.requests.admission import require_more_than_name
@@ -39,9 +39,11 @@ class Callees:
 
     def find(self, function: str, wanted: str | None, peers: Roster, visible: Collection[PeerId]) -> list[PeerId]:
         """Return the peers that a request can mean, sorted. ``wanted`` is the name or uuid of a peer, if the page has
-        given one. ``visible`` are the peers that the page knows."""
+        given one. ``visible`` are the peers that the page knows. Raises UsageError."""
         if wanted is None:
-            return sorted(peer.uuid for peer in self.providers(function, peers))
+            providers = self.providers(function, peers)
+            require_one_object(providers, function)
+            return sorted(peer.uuid for peer in providers)
         named = [peer for peer in peers if wanted in (peer.uuid, peer.name)]
         found = [peer for peer in named if peer.uuid in visible or self.is_trusted(peer, function)]
         return [peer.uuid for peer in found if peer.paired] or [peer.uuid for peer in found]
