@@ -3,6 +3,7 @@
 import pytest
 
 from tests.devices.raw import RawDevice
+from tests.objects.supplies import Supply
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.services.interests import patterns_of
@@ -82,6 +83,16 @@ def test_calls_take_turns_among_the_providers_in_the_permitted_groups(node, new_
     assert sorted(names) == [b'"desk"', b'"desk"', b'"laptop"', b'"laptop"']
     device.send("request", n=5, id=5, service="what")
     assert device.next()["error"] == "no node in the permitted groups offers the function 'what'"
+
+
+def test_a_call_never_chooses_among_the_providers_of_an_object(node, new_host, laptop, connect):
+    for provider in laptop, node("desk", groups=["HOME"]):
+        provider.object(Supply(), name="psu")
+    host = new_host(groups=["HOME"])
+    until(lambda: sum("X-FUNCTIONS" in peer.headers for peer in host._node.peers) == 2)
+    device = connect(host)
+    device.send("request", n=1, id=1, service="psu")
+    assert "2 nodes offer the object 'psu'" in device.next()["error"]
 
 
 def test_a_value_that_is_too_long_leaves_a_gap_at_its_place(host, laptop, connect):

@@ -110,6 +110,12 @@ def caller_of_a_function(stage):
     assert stage.peer().call("add", 1, 2) == 3
 
 
+@scene("_OfferingObjects.object")
+def caller_of_an_object(stage):
+    yield
+    stage.peer().call("psu1", "set", 3.3)
+
+
 @scene("Functions.call", "AsyncFunctions.call", "Functions.remote")
 def provider_of_functions(stage):
     def move(pose: Pose, speed: float) -> float:

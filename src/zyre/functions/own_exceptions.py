@@ -137,7 +137,7 @@ def _family_of(kind: type[Exception]) -> Iterator[type[Exception]]:
 
 
 @lru_cache(maxsize=256)
-def _class_with(bases: tuple[type[Exception], ...]) -> type[_Rebuilt]:
+def _class_with(*bases: type) -> type[_Rebuilt]:
     own = bases[-1]
     every: list[type] = [_Rebuilt, *bases]
     needed = [base for base in bases if not any(issubclass(one, base) for one in every if one is not base)]
@@ -148,10 +148,10 @@ def _class_with(bases: tuple[type[Exception], ...]) -> type[_Rebuilt]:
     )
 
 
-def _blank(*bases: type[Exception]) -> _Rebuilt:
+def _blank(*bases: type) -> _Rebuilt:
     """Create an exception without running any code of its classes. Raises TypeError."""
     built_in: Any = next(kind for kind in bases[-1].__mro__ if kind.__module__ == "builtins")
-    error: _Rebuilt = built_in.__new__(_class_with(bases))
+    error: _Rebuilt = built_in.__new__(_class_with(*bases))
     return error
 
 

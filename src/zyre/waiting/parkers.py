@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Coroutine, Iterator
-from contextvars import ContextVar
 from typing import Any, Final, Protocol, TypeAlias, cast
 
 from zyre.core.host import Host, Parker, Waker
@@ -84,7 +83,7 @@ class Interruption:
     """
 
     def __init__(self, is_due: Callable[[], bool]) -> None:
-        self.is_due, self.thread = is_due, 0
+        self.is_due = is_due
         self.has_happened = False
         self.waker: Waker | None = None
 
@@ -95,7 +94,7 @@ class Interruption:
 
     def advance[T](self, generator: Iterator[T], end: T) -> T:
         """Like ``next(generator, end)``. If the generator is interrupted, the result is ``end``, too."""
-        outer, self.thread = _interruption.set(self), threading.get_ident()
+        _interruptions[thread := threading.get_ident()] = self
         try:
             return next(generator, end)
         except GeneratorExit:
@@ -103,10 +102,11 @@ class Interruption:
                 raise
             return end
         finally:
-            _interruption.reset(outer)
+            del _interruptions[thread]
 
 
-_interruption: Final[ContextVar[Interruption | None]] = ContextVar("zyre.interruption", default=None)
+#: For each thread that is inside a remote generator, by the thread's id.
+_interruptions: Final[dict[int, Interruption]] = {}
 
 
 class _InterruptibleParker:
@@ -133,12 +133,10 @@ class _InterruptibleParker:
 
 def may_be_interrupted() -> bool:
     """Whether this thread must wait for items with an ``interruptible`` parker."""
-    current = _interruption.get()
-    return current is not None and not current.has_happened and current.thread == threading.get_ident()
+    return (current := _interruptions.get(threading.get_ident())) is not None and not current.has_happened
 
 
 def interruptible(parker: Parker) -> Parker:
     """Let an ``Interruption`` end the wait of a parker. The wait may then return without an item, so use it in a loop:
     the next wait raises GeneratorExit."""
-    current = _interruption.get()
-    return _InterruptibleParker(parker, current) if current is not None and may_be_interrupted() else parker
+    return _InterruptibleParker(parker, _interruptions[threading.get_ident()]) if may_be_interrupted() else parker
