@@ -80,6 +80,7 @@ EXAMPLES = [
     (ServiceBusy("add", "AB" * 16, "is at its limit of open requests"), "try again"),
     (ServiceError("add", "AB" * 16, "ValueError", "no numbers"), "ValueError"),
     (NoQuorum("add", "G", 3, 1), "1 of the 3"),
+    (errors.SeveralProviders("psu", ("bench", "spare")), "bench, spare"),
     (CallError("add"), "add"),
     (NoInterface(None, ("lo",)), "interface='lo'"),
     (NoInterface("eth9", ("lo", "eth0")), "lo, eth0"),
