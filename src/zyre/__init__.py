@@ -131,6 +131,7 @@ if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr
     from zyre import metrics as metrics
     from zyre import pyre as pyre
     from zyre import recording as recording
+    from zyre import replicas as replicas
     from zyre import share as share
     from zyre import sockets as sockets
     from zyre import state as state
@@ -157,6 +158,9 @@ if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr
     from zyre.jobs.values import JobCancelled, JobFailed, JobTimeout
     from zyre.node.async_node import AsyncNode
     from zyre.node.exactly_once import once
+    from zyre.replicas import AsyncReplica as AsyncReplica
+    from zyre.replicas import ReplicaError
+    from zyre.replicas import Replicated as Replicated
     from zyre.requests.cancellation import cancelled
     from zyre.requests.values import Reply, Request
     from zyre.security.access_rules import Access
@@ -306,6 +310,7 @@ __all__ = [
     "JobTimeout",
     "MapClosed",
     "NoMajority",
+    "ReplicaError",
     "StateError",
     "AccessRefused",
     "AddressNotAvailable",
@@ -353,8 +358,11 @@ _LATER: _typing.Final = {
     "once": "node.exactly_once",
     "stop_node": "engine.earlier_nodes",
     "NoMajority": "eventlog.agreed.log",
+    "ReplicaError": "replicas",
     # Types for annotations. They are not in __all__, because "import *" would replace a program's own State or Job.
     "Clock": "clock",
+    "AsyncReplica": "replicas",
+    "Replicated": "replicas",
     "EventLog": "eventlog",
     "Missed": "eventlog",
     "Record": "eventlog",
@@ -408,6 +416,7 @@ _MODULES: _typing.Final = frozenset(
     {
         *("bridge", "clock", "compute", "devices", "eventlog", "filemq", "files", "jobs", "localsend", "logs"),
         *("metrics", "pyre", "recording", "share", "sockets", "state", "testing", "timeline", "triggers", "web"),
+        "replicas",
     }
 )
 

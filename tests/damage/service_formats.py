@@ -3,7 +3,8 @@
 import hashlib
 import os
 import random
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
 from functools import partial
 
 import zyre
@@ -92,6 +93,24 @@ def agreed_log(folder, added=("a later record",)):
         for text in added:
             assert log.append(text).wait_agreed(PATIENCE)
         return texts_in(log.read(since="beginning"))
+
+
+@dataclass
+class Bills:
+    texts: list[str] = field(default_factory=list)
+
+    def add(self, text: str) -> None:
+        self.texts.append(text)
+
+
+def replica(folder, added=()):
+    # A replica that lacks calls stops. The log has then named the damaged file in a warning.
+    with suppress(zyre.ReplicaError), lone_node(store=folder / "desk.db") as node:
+        bills = node.replica("BILLS", Bills, size=1).remote(timeout=PATIENCE)
+        for text in added:
+            bills.add(text)
+        return dict(enumerate(bills.texts))
+    return {}
 
 
 def write_index(folder):
@@ -189,6 +208,7 @@ FORMATS = [
     Log(write_log, read_log, ("*/*/limits", "*/*/lived", "*/*/lock"), lambda damage: 0, part="side files"),
     Log(write_log, read_position, ("*/*/*.place",), may_refuse=True, part="reader"),
     Log(partial(agreed_log, added=TEXTS), agreed_log, ("*/*/*.agreed",), touched(60), part="agreed"),
+    Format("replica", partial(replica, added=TEXTS), replica, ("*/*/*.agreed",)),
     SharedFolder(write_index, read_index, ("index", "closed"), touched(200)),
     SharedFolder(write_disks, read_disks, ("elsewhere",), part="disks"),
     Format("states of devices", partial(states_of_devices, groups=TEXTS), states_of_devices, ("groups",), touched(40)),

@@ -24,7 +24,7 @@ LAYERS = {
     **dict.fromkeys(("sockets", "conformance", "clock", "files", "guests", "topics", "functions"), 5),
     **dict.fromkeys(("groups", "state", "eventlog", "documents", "timeline", "share", "filemq", "localsend"), 6),
     **dict.fromkeys(("logs", "triggers", "jobs", "vitals", "doctor", "flight", "objects"), 6),
-    **dict.fromkeys(("node", "testing"), 7),
+    **dict.fromkeys(("replicas", "node", "testing"), 7),
     **dict.fromkeys(("recording", "compute", "web", "devices", "bridge", "metrics", "pyre"), 8),
     "": 9,
     **dict.fromkeys(("cli", "__main__"), 10),

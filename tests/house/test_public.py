@@ -28,7 +28,7 @@ PUBLIC = {
     "Request", "Reply", "cancelled",
     # types for annotations
     "Clock", "EventLog", "Missed", "Record", "Offer", "Job", "Jobs", "Ticket", "SharedFolder", "State", "Timeline",
-    "CallTicket", "FunctionJobs",
+    "CallTicket", "FunctionJobs", "AsyncReplica", "Replicated",
     "Stream", "AsyncStream", "Message", "Subscription", "AsyncSubscription",
     # settings
     "ClusterConfig", "GossipConfig", "NodeConfig", "Timing", "Limits",
@@ -44,7 +44,7 @@ PUBLIC = {
     "Unfinished", "InternalError", "ForkedNodeError", "ObjectClosed", "PlainPeer", "StoreError",
     "CallError", "RequestTimeout", "PeerGone", "NoSuchService", "ServiceBusy", "ServiceError", "NoQuorum",
     "NoSuchFunction", "NotPaired", "InvalidArguments", "SeveralProviders",
-    "JobFailed", "JobCancelled", "JobTimeout", "StateError", "MapClosed", "NoMajority",
+    "JobFailed", "JobCancelled", "JobTimeout", "StateError", "MapClosed", "NoMajority", "ReplicaError",
     "AccessRefused", "AddressNotAvailable", "ContextTerminated", "EndpointNotFound", "HostUnreachable",
     "InvalidMessage", "InvalidOption", "NoIOThread", "NoSuchInterface", "NotSupported", "PathNotUsable", "SocketClosed",
     "SocketError", "SocketTimeout", "TooManySockets", "TransportError", "TransportNotCompatible",

@@ -267,6 +267,17 @@ class History:
             self._remove_oldest(batch, left)
         return NEVER
 
+    def remove_before(self, place: int) -> None:
+        """Remove the batches and gaps before a position, whatever the limits say. Raises StoreError."""
+        while self.first < place:
+            if self.first not in self.batches:
+                self._page_in()
+            batch = self.batches[self.first]
+            if isinstance(batch, Gap):
+                self._remove_gap(batch)
+            else:
+                self._remove_oldest(batch, batch.end - batch.kept + 1)
+
     def _remove_gap(self, gap: Gap) -> None:
         if gap.key in self.streams:
             self.streams[gap.key].trimmed = gap.end

@@ -26,6 +26,7 @@ from zyre.node.async_bulk import AsyncBulk
 from zyre.node.base import BaseNode
 from zyre.node.calling import AsyncCaller
 from zyre.node.functions import AsyncFunctions
+from zyre.node.replicas import AsyncReplicating
 from zyre.node.running import Run, exit_from_loop
 from zyre.node.topics import AsyncTopics
 from zyre.payload import Codec, Frame
@@ -56,7 +57,7 @@ if TYPE_CHECKING:
 __all__ = ["AsyncNode"]
 
 
-class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions):
+class AsyncNode(BaseNode, AsyncBulk, AsyncCaller, AsyncTopics, AsyncFunctions, AsyncReplicating):
     """A ``Node`` for programs that use asyncio or trio. Its methods that wait are coroutines.
 
         async with zyre.AsyncNode() as node:

@@ -14,6 +14,7 @@ from zyre.node.base import BaseNode
 from zyre.node.bulk import Bulk
 from zyre.node.calling import Caller
 from zyre.node.functions import Functions
+from zyre.node.replicas import Replicating
 from zyre.node.running import Run
 from zyre.node.topics import Topics
 from zyre.payload import Codec, Frame
@@ -33,7 +34,7 @@ __all__ = ["Node"]
 _NEW: Final = Lifecycle.NEW
 
 
-class Node(BaseNode, Bulk, Caller, Topics, Functions):
+class Node(BaseNode, Bulk, Caller, Topics, Functions, Replicating):
     """Connects your program to the network: it finds the other nodes, which are its peers, and talks to them.
 
         with zyre.Node() as node:

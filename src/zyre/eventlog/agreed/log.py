@@ -6,6 +6,7 @@ because entries are forwarded along a spanning tree.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, overload
 
 from zyre.errors import InvalidConfig, StoreError, Timeout, UsageError
@@ -19,22 +20,29 @@ from zyre.support.deadline import require_seconds
 if TYPE_CHECKING:
     from zyre.eventlog.agreed.disk import AgreedDisk
     from zyre.eventlog.agreed.replica import AgreedReplica
+    from zyre.services.meeting.handover import Writes
 
 __all__ = ["AgreedLog", "AgreedReceipt", "NoMajority"]
 
 
 class NoMajority(Timeout, TimeoutError):
     """Raised if too many records of ``group`` wait for a majority of the voters. ``missing`` has the names of the
-    voters that are not connected."""
+    voters that are not connected.
 
-    def __init__(self, group: str, why: str, missing: tuple[str, ...]) -> None:
+    Also raised if no majority has confirmed a call of a replica in time. The call may still be applied, and it is safe
+    to repeat it with the exception's ``id``.
+    """
+
+    def __init__(self, group: str, why: str, missing: tuple[str, ...], id: str | None = None, text: str = "") -> None:
         super().__init__(group, why, missing)
+        self.id = id
+        self._text = text
         self.group = group
         self.why = why
         self.missing = missing
 
     def __str__(self) -> str:
-        return f"the event log of {self.group!r} confirms no records: {self.why}"
+        return self._text or f"the event log of {self.group!r} confirms no records: {self.why}"
 
 
 class AgreedReceipt(Receipt):
@@ -98,13 +106,20 @@ class AgreedLog[T = Any](EventLog[T]):
 
     _replica: AgreedReplica
     _disk: AgreedDisk | None
+    _on_change: Callable[[bool], None] | None = None
+    """Set if a service owns this log; see ``CompactedLog.watch``."""
+
+    @property
+    def _writes(self) -> list[Writes]:
+        # A service confirms only committed records to its callers, so the others are no loss.
+        return super()._writes if self._on_change is None else []
 
     @property
     def _is_held_up(self) -> bool:
         """Whether no record can be agreed, because this node is the only voter and its disk cannot be written."""
         return self._disk is not None and bool(self._disk.failure) and self.size == 1 and self._replica.has_vote
 
-    def write(self) -> None:
+    def write(self, begins_file: bool = False) -> None:
         """Pass new data of the consensus protocol to the thread that writes the disk. The caller must hold the lock of
         the state machine."""
         if self._disk is None:
@@ -113,14 +128,17 @@ class AgreedLog[T = Any](EventLog[T]):
         records, count = replica.take_writes()
         if records:
             self._disk.write(records, count)
-        if self._disk.is_full:
+        if begins_file or self._disk.is_full:
             self._disk.begin_file(replica.summary(), count, replica.consensus.last, replica.removed_until)
 
     def wake_readers(self, is_over: bool) -> None:
         """Pass pending writes to the disk thread, then wake the readers. The caller must hold the lock of the state
         machine."""
         self.write()
+        has_changed = not self._is_over and (is_over or self._replica.history.next != self._next)
         super().wake_readers(is_over)
+        if has_changed and self._on_change is not None:
+            self._on_change(is_over)
 
     def _flush(self, now: float) -> None:
         super()._flush(now)

@@ -720,6 +720,15 @@ class AgreedReplica(ReplicaProtocol):
         if len(self._removed) >= _MIN_TRIM_ENTRIES:
             self._trim_entries()
 
+    def remove_before(self, place: int) -> bool:
+        """Remove the records before a position of the history, with their entries. Returns whether there were any.
+        Raises StoreError."""
+        before = self.removed_until
+        self.history.remove_before(place)
+        if self._removed:
+            self._trim_entries()
+        return self.removed_until > before
+
     @property
     def removed_until(self) -> int:
         """Index of the last entry before those that this member keeps."""

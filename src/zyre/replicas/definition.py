@@ -1,0 +1,172 @@
+"""Describes the class of a replica: its methods, and how its object and their arguments are encoded."""
+
+from __future__ import annotations
+
+import dataclasses
+import inspect
+from collections import deque
+from collections.abc import Callable, Iterator
+from itertools import chain
+from types import FunctionType
+from typing import Any, Final, get_type_hints
+
+from zyre.conversion import WrongValue, check_annotation, from_frames, to_frames
+from zyre.conversion.annotations import field_types, members_of, split
+from zyre.conversion.records import fields_of, is_record
+from zyre.errors import InvalidType, UsageError
+from zyre.replicas.copies import SCALARS
+
+__all__ = ["Definition", "Method"]
+
+_CONTAINERS: Final = (list, set, deque, tuple)
+
+
+class Method:
+    """A public method of a replica's class. Raises InvalidType."""
+
+    def __init__(self, kind: type, name: str, function: Callable[..., Any]) -> None:
+        self.name, self._function = name, function
+        self._title = title = f"{kind.__name__}.{name}"
+        tests = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
+        if any(test(function) for test in tests):
+            raise InvalidType(f"{title} must run in one step on each member: leave out 'async' and 'yield'")
+        try:
+            hints = get_type_hints(function, localns={kind.__name__: kind}, include_extras=True)
+        except NameError as error:
+            raise InvalidType(f"the annotations of {title} cannot be read: {error}") from error
+        parameters = list(inspect.signature(function).parameters.values())[1:]
+        self._signature = inspect.Signature(parameters)
+        self._types = {one.name: _type_of(one, hints.get(one.name, Any)) for one in parameters}
+        self._is_plain = all(one.kind is one.POSITIONAL_OR_KEYWORD for one in parameters)
+        self._required = {
+            one.name
+            for one in parameters
+            if one.default is one.empty and one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)
+        }
+        self._result = hints.get("return", Any)
+        for part, annotation in (*self._types.items(), ("result", self._result)):
+            check_annotation(annotation, f"{title}: {part}")
+
+    def encode_arguments(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> dict[str, bytes]:
+        """Raises InvalidType and UnsendableValue."""
+        if self._is_plain and not kwargs and len(args) == len(self._types):
+            given = dict(zip(self._types, args, strict=True))
+        else:
+            try:
+                given = self._signature.bind(*args, **kwargs).arguments
+            except TypeError as error:
+                raise InvalidType(f"{self._title}: {error}") from None
+        return {name: to_frames(value, name, annotation=self._types[name])[0] for name, value in given.items()}
+
+    def decode_arguments(self, frames: dict[str, bytes]) -> dict[str, Any]:
+        """Raises WrongValue if the caller has another version of the method."""
+        if not self._required <= frames.keys() <= self._types.keys():
+            raise WrongValue(self._title, f"was called with the arguments {', '.join(frames) or '()'}")
+        return {name: from_frames((frame,), self._types[name], name) for name, frame in frames.items()}
+
+    def run(self, state: object, arguments: dict[str, Any]) -> bytes:
+        """Call the method, and return its encoded result."""
+        if self._is_plain:
+            result = self._function(state, **arguments)
+        else:
+            bound = inspect.BoundArguments(self._signature, arguments)  # type: ignore[arg-type]
+            result = self._function(state, *bound.args, **bound.kwargs)
+        return to_frames(result, f"the result of {self._title}", annotation=self._result)[0]
+
+    def decode_result(self, frame: bytes) -> Any:
+        return from_frames((frame,), self._result, f"the result of {self._title}")
+
+
+def _type_of(parameter: inspect.Parameter, hint: Any) -> Any:
+    if parameter.kind is parameter.VAR_POSITIONAL:
+        return tuple[hint, ...]
+    if parameter.kind is parameter.VAR_KEYWORD:
+        return dict[str, hint]
+    return hint | None if parameter.default is None else hint
+
+
+class Definition:
+    """The class of a replica, without the members of its base class ``ignored``. Raises InvalidType."""
+
+    def __init__(self, kind: Any, ignored: type) -> None:
+        if not isinstance(kind, type) or not dataclasses.is_dataclass(kind):
+            raise InvalidType(f"node.replica takes a dataclass itself, as in node.replica('SHOP', Shop), not {kind!r}")
+        self.kind: type = kind
+        self.name = kind.__name__
+        check_annotation(kind, self.name)
+        if required := [field.name for field in fields_of(kind) if field.is_required]:
+            raise InvalidType(f"a replica begins as {self.name}(), so give its field {required[0]!r} a default")
+        self.fields = [field.name for field in fields_of(kind)]
+        self.paths = sorted(set(_paths_in(kind, "", ())))
+        """The names of all fields, also of those in nested classes, such as "open.item"."""
+        members = {
+            name: member
+            for name, member in inspect.getmembers_static(kind)
+            if not name.startswith("_") and name not in self.fields and member is not vars(ignored).get(name, self)
+        }
+        self.methods = {name: Method(kind, name, one) for name, one in members.items() if type(one) is FunctionType}
+        self.readable = [*self.fields, *(name for name in members if name not in self.methods)]
+        """The fields, properties and constants."""
+        self.initial = self.encode(kind())
+
+    def encode(self, state: Any) -> bytes:
+        """Raises UsageError if the object would not come back as it is."""
+        (frame,) = to_frames(state, self.name, annotation=self.kind)
+        if (shared := _find_shared(state)) is not None:
+            raise UsageError(
+                f"{self.name} has the same {type(shared).__name__} in two places, which a snapshot would turn into two "
+                "objects: store it once, and refer to it by a key"
+            )
+        if others := getattr(state, "__dict__", {}).keys() - self.fields:
+            raise UsageError(f"{self.name}.{min(others)} is no field, so it would not be stored: annotate it")
+        return frame
+
+    def decode(self, frame: bytes) -> Any:
+        """Raises WrongValue."""
+        return from_frames((frame,), self.kind, self.name)
+
+
+def _paths_in(annotation: Any, prefix: str, outer: tuple[Any, ...]) -> Iterator[str]:
+    if annotation in outer:
+        return
+    outer = *outer, annotation
+    for member in members_of(annotation):
+        kind, arguments = split(member)
+        if is_record(kind):
+            for name, hint in field_types(member).items():
+                yield prefix + name
+                yield from _paths_in(hint, f"{prefix}{name}.", outer)
+        elif isinstance(kind, type):
+            for argument in arguments:
+                yield from _paths_in(argument, prefix, outer)
+
+
+def _find_shared(state: object) -> object:
+    """Return a mutable part of an object that occurs twice in it, or None."""
+    seen: set[int] = set()
+    level: list[Any] = [state]
+    while level:
+        if set(map(type, level)) == {tuple}:  # a large table of tuples needs no loop in Python
+            parts = list(chain.from_iterable(level))
+        else:
+            parts = []
+            for value in level:
+                if isinstance(value, dict):
+                    parts += value.values()
+                elif isinstance(value, _CONTAINERS):
+                    parts += value
+                elif is_record(type(value)):
+                    parts += (getattr(value, field.name) for field in fields_of(type(value)))
+                else:
+                    continue
+                if type(value).__hash__ is None or not (isinstance(value, tuple) or _is_frozen(value)):
+                    if id(value) in seen:
+                        return value
+                    seen.add(id(value))
+        level = [part for part in parts if type(part) not in SCALARS]
+    return None
+
+
+def _is_frozen(record: Any) -> bool:
+    """Whether a hashable record is immutable. A dataclass with ``eq=False`` is hashable, but mutable."""
+    return not dataclasses.is_dataclass(record) or record.__dataclass_params__.frozen  # type: ignore[union-attr]
