@@ -17,16 +17,17 @@ from zyre.replicas.machine import FORGOTTEN, Machine, Unfit
 from zyre.replicas.outcomes import rebuild_exception
 from zyre.replicas.records import Call
 
+IDS = itertools.count()
+
 
 class Driver:
     def __init__(self, kind, snapshot=None):
         self.definition = Definition(kind, zyre.Replicated)
         self.machine = Machine(self.definition, snapshot)
-        self._ids = itertools.count()
 
     def __call__(self, name, *args, id=None, number=0, **kwargs):
         arguments = self.definition.methods[name].encode_arguments(args, kwargs)
-        return self.machine.apply(Call(id or f"id {next(self._ids)}", number, name, arguments))
+        return self.machine.apply(Call(id or f"id {next(IDS)}", number, name, arguments))
 
     def restarted(self, kind=None):
         return Driver(kind or self.definition.kind, self.machine.take_snapshot()[1])
@@ -143,6 +144,17 @@ def test_a_class_may_gain_fields_but_not_lose_them():
     assert table.restarted(version("price", "tax", "weight")).machine.state.rows["a"].weight == 0
     with pytest.raises(Unfit, match=r"the field 'rows\.tax', which Table lacks"):
         table.restarted(version("price"))
+
+
+def test_a_snapshot_opens_whichever_encoding_the_next_version_needs():
+    shop = Driver(Shop)
+    shop("restock", "pie", 2**70)  # too large for MessagePack
+    shop = shop.restarted()
+    shop("order", "pie", 2**70 - 1)
+    shop("served", 1)
+    shop("order", "pie", 1)
+    dated = make_dataclass("Dated", [("day", date, date(2020, 1, 1))], bases=(Shop,))
+    assert shop.restarted(dated).machine.state == dated({"pie": 0}, {2: ("pie", 1)}, 2)
 
 
 @pytest.mark.parametrize(

@@ -140,7 +140,7 @@ def test_only_the_member_with_another_version_stops(lan, odd):
     nodes, shops = open_all(lan, *(Generous if index == odd else Shop for index in range(3)))
     shops[odd - 1].restock("pie", 5)
     lan.run_for(10)
-    with pytest.raises(zyre.ReplicaError, match="differs from that of .*different versions"):
+    with pytest.raises(zyre.ReplicaError, match=r"differs from that of .*different versions"):
         shops[odd].stock  # noqa: B018
     assert shops[odd - 1].order("pie", 1) == 1
     stop_failed(nodes[odd], "differs")

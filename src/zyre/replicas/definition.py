@@ -1,24 +1,19 @@
-"""Describes the class of a replica: its methods, and how its object and their arguments are encoded."""
+"""Describes the class of a replica: its fields and methods, and how their arguments and results are encoded."""
 
 from __future__ import annotations
 
 import dataclasses
 import inspect
-from collections import deque
-from collections.abc import Callable, Iterator
-from itertools import chain
+from collections.abc import Callable
 from types import FunctionType
-from typing import Any, Final, get_type_hints
+from typing import Any, get_type_hints
 
 from zyre.conversion import WrongValue, check_annotation, from_frames, to_frames
-from zyre.conversion.annotations import field_types, members_of, split
-from zyre.conversion.records import fields_of, is_record
-from zyre.errors import InvalidType, UsageError
-from zyre.replicas.copies import SCALARS
+from zyre.conversion.records import fields_of
+from zyre.errors import InvalidType
+from zyre.replicas.encoding import Encoding
 
 __all__ = ["Definition", "Method"]
-
-_CONTAINERS: Final = (list, set, deque, tuple)
 
 
 class Method:
@@ -69,7 +64,7 @@ class Method:
         if self._is_plain:
             result = self._function(state, **arguments)
         else:
-            bound = inspect.BoundArguments(self._signature, arguments)  # type: ignore[arg-type]
+            bound = inspect.BoundArguments(self._signature, arguments)
             result = self._function(state, *bound.args, **bound.kwargs)
         return to_frames(result, f"the result of {self._title}", annotation=self._result)[0]
 
@@ -97,8 +92,6 @@ class Definition:
         if required := [field.name for field in fields_of(kind) if field.is_required]:
             raise InvalidType(f"a replica begins as {self.name}(), so give its field {required[0]!r} a default")
         self.fields = [field.name for field in fields_of(kind)]
-        self.paths = sorted(set(_paths_in(kind, "", ())))
-        """The names of all fields, also of those in nested classes, such as "open.item"."""
         members = {
             name: member
             for name, member in inspect.getmembers_static(kind)
@@ -107,66 +100,5 @@ class Definition:
         self.methods = {name: Method(kind, name, one) for name, one in members.items() if type(one) is FunctionType}
         self.readable = [*self.fields, *(name for name in members if name not in self.methods)]
         """The fields, properties and constants."""
-        self.initial = self.encode(kind())
-
-    def encode(self, state: Any) -> bytes:
-        """Raises UsageError if the object would not come back as it is."""
-        (frame,) = to_frames(state, self.name, annotation=self.kind)
-        if (shared := _find_shared(state)) is not None:
-            raise UsageError(
-                f"{self.name} has the same {type(shared).__name__} in two places, which a snapshot would turn into two "
-                "objects: store it once, and refer to it by a key"
-            )
-        if others := getattr(state, "__dict__", {}).keys() - self.fields:
-            raise UsageError(f"{self.name}.{min(others)} is no field, so it would not be stored: annotate it")
-        return frame
-
-    def decode(self, frame: bytes) -> Any:
-        """Raises WrongValue."""
-        return from_frames((frame,), self.kind, self.name)
-
-
-def _paths_in(annotation: Any, prefix: str, outer: tuple[Any, ...]) -> Iterator[str]:
-    if annotation in outer:
-        return
-    outer = *outer, annotation
-    for member in members_of(annotation):
-        kind, arguments = split(member)
-        if is_record(kind):
-            for name, hint in field_types(member).items():
-                yield prefix + name
-                yield from _paths_in(hint, f"{prefix}{name}.", outer)
-        elif isinstance(kind, type):
-            for argument in arguments:
-                yield from _paths_in(argument, prefix, outer)
-
-
-def _find_shared(state: object) -> object:
-    """Return a mutable part of an object that occurs twice in it, or None."""
-    seen: set[int] = set()
-    level: list[Any] = [state]
-    while level:
-        if set(map(type, level)) == {tuple}:  # a large table of tuples needs no loop in Python
-            parts = list(chain.from_iterable(level))
-        else:
-            parts = []
-            for value in level:
-                if isinstance(value, dict):
-                    parts += value.values()
-                elif isinstance(value, _CONTAINERS):
-                    parts += value
-                elif is_record(type(value)):
-                    parts += (getattr(value, field.name) for field in fields_of(type(value)))
-                else:
-                    continue
-                if type(value).__hash__ is None or not (isinstance(value, tuple) or _is_frozen(value)):
-                    if id(value) in seen:
-                        return value
-                    seen.add(id(value))
-        level = [part for part in parts if type(part) not in SCALARS]
-    return None
-
-
-def _is_frozen(record: Any) -> bool:
-    """Whether a hashable record is immutable. A dataclass with ``eq=False`` is hashable, but mutable."""
-    return not dataclasses.is_dataclass(record) or record.__dataclass_params__.frozen  # type: ignore[union-attr]
+        self.encoding = Encoding(kind)
+        self.initial = self.encoding.encode(kind())

@@ -84,6 +84,7 @@ class Follower:
 
     def step(self, now: float) -> float:
         """Process some new records. Returns the time of the next step, unless more arrive. Raises Unfit."""
+        self._log.flush()
         self._has_caught_up = self._has_caught_up or self._log.is_agreed(self._hello)
         if self.machine is not None:
             self.machine.is_only_voter = self._log.is_only_voter

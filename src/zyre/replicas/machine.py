@@ -60,7 +60,7 @@ class Machine:
         try:
             if snapshot is not None:
                 saved = msgspec.msgpack.decode(snapshot, type=Snapshot)
-            if lacking := set(saved.fields).difference(definition.paths):
+            if lacking := set(saved.fields).difference(definition.encoding.paths):
                 raise Unfit(f"its data has the field {min(lacking)!r}, which {definition.name} lacks. Put it back")
             self._begin_at(saved.state)
         except (WrongValue, msgspec.DecodeError) as error:
@@ -75,7 +75,7 @@ class Machine:
         """Number of calls that have succeeded in this machine."""
 
     def _begin_at(self, frame: bytes) -> None:
-        self.state = self._definition.decode(frame)
+        self.state = self._definition.encoding.decode(frame)
         self._frame = frame
         self._older: Any = None
         """The object before the calls in ``_since``, or None if it is still that of ``_frame``."""
@@ -122,7 +122,7 @@ class Machine:
     def _undo(self) -> None:
         """Return to the object as it was before the call that has just raised."""
         if self._older is None:
-            self._older = self._definition.decode(self._frame)
+            self._older = self._definition.encoding.decode(self._frame)
         twin = clone(self._older) if self.is_only_voter and self._since else None
         self._repeat_on(self._older)
         if twin is not None:
@@ -147,7 +147,7 @@ class Machine:
 
     def _encode(self, state: object) -> bytes:
         try:
-            return self._definition.encode(state)
+            return self._definition.encoding.encode(state)
         except UsageError as error:
             raise Unfit(f"it cannot be stored: {error}. Correct the class, and start the program again") from error
 
@@ -155,12 +155,14 @@ class Machine:
         """Return the hash that members compare, and an encoded snapshot."""
         frame = self._encode(self.state)
         if self.is_only_voter and self._since:
-            self._require_same(self._definition.decode(self._frame) if self._older is None else self._older, frame)
+            self._require_same(
+                self._definition.encoding.decode(self._frame) if self._older is None else self._older, frame
+            )
         # Continue with a decoded copy, as a member does that starts from this snapshot. It may differ in details, such
         # as 1.0 for 1, or the order within a set.
         self._begin_at(frame)
         tables = list(self._named.items()), list(self._recent.items())
-        snapshot = Snapshot(frame, self._definition.paths, self._results, *tables, self._runs)
+        snapshot = Snapshot(frame, self._definition.encoding.paths, self._results, *tables, self._runs)
         return blake2b(frame, digest_size=16, salt=self._results.to_bytes(4)).digest(), encode(snapshot)
 
 

@@ -3,7 +3,7 @@
 Snapshots are records, too. So they reach the disk and new members in the same way as calls, and a member deletes old
 calls only when the snapshot that replaces them is committed.
 
-Arguments, results and the object itself are frames of ``zyre.conversion``.
+Arguments and results are frames of ``zyre.conversion``. For the object itself, see ``zyre.replicas.encoding``.
 """
 
 from __future__ import annotations

@@ -46,6 +46,12 @@ class CompactedLog:
         self._log._require_capacity()
         return self._log._append((frame,), None)[0].number
 
+    def flush(self) -> None:
+        """Call this after new records. While an own batch is in flight, later records wait, so that they share one
+        entry and one sync (group commit). This sends them if that batch is committed."""
+        if self._log._sent <= self._replica.agreed:
+            self._log._flush_now()
+
     def is_agreed(self, number: int) -> bool:
         """Whether an own record is committed. If so, it is before ``end``, or in a gap."""
         with self._log._runner.use():

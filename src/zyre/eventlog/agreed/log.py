@@ -125,7 +125,8 @@ class AgreedLog[T = Any](EventLog[T]):
         if self._disk is None:
             return
         replica = self._replica
-        records, count = replica.take_writes()
+        # A sync for the commit index alone would delay the next record, and a service learns it again at its start.
+        records, count = replica.take_writes(saves_commit=self._on_change is None or self._is_over)
         if records:
             self._disk.write(records, count)
         if begins_file or self._disk.is_full:
@@ -139,6 +140,12 @@ class AgreedLog[T = Any](EventLog[T]):
         super().wake_readers(is_over)
         if has_changed and self._on_change is not None:
             self._on_change(is_over)
+
+    def _flush_or_schedule(self, number: int, at_once: bool) -> None:
+        if self._on_change is None:
+            super()._flush_or_schedule(number, at_once)
+        elif at_once or self._sent <= self._replica.agreed:  # otherwise the service calls ``CompactedLog.flush``
+            super()._flush_or_schedule(number, at_once=True)
 
     def _flush(self, now: float) -> None:
         super()._flush(now)

@@ -859,11 +859,11 @@ class AgreedReplica(ReplicaProtocol):
 
     # -- the disk ----------------------------------------------------------------------------------------------------
 
-    def take_writes(self) -> tuple[list[bytes], int]:
+    def take_writes(self, saves_commit: bool = True) -> tuple[list[bytes], int]:
         """Return the pending records for the disk, and a count of writes. Once the records are synced, the caller must
-        pass that count to ``written``."""
+        pass that count to ``written``. Without ``saves_commit``, a new commit index waits for the next other write."""
         writes: list[Write] = self.consensus.writes
-        if not writes and self._committed == self.consensus.commit:
+        if not writes and (self._committed == self.consensus.commit or not saves_commit):
             return [], self.consensus.planned
         self._committed = self.consensus.commit
         commit = Commit(self._committed, self._ages.lived)
