@@ -184,6 +184,23 @@ def test_without_a_majority_a_call_raises_with_an_id_and_reads_come_from_the_dis
     assert shop.stock == {"pie": 4}
 
 
+def test_a_full_queue_refuses_calls_and_does_not_stop_the_replica(lan, monkeypatch):
+    monkeypatch.setattr("zyre.eventlog.history._DEFAULT_WINDOW", 3)
+    nodes, shops = open_all(lan, Shop, Shop, Shop)
+    shops[0].restock("pie", 50)
+    lan.partition(nodes[0])
+    ids = []
+    for _ in range(8):
+        with pytest.raises(zyre.NoMajority) as caught:
+            shops[0].remote(timeout=0).order("pie", 1)
+        ids.append(caught.value.id)
+    lan.run_for(5)
+    lan.heal()
+    lan.run_for(30)
+    assert shops[0].order("pie", 1) == 5
+    assert [shops[1].remote(id=id).order("pie", 1) for id in ids] == [1, 2, 3, 4, 6, 7, 8, 9]
+
+
 def test_a_member_that_was_cut_off_gets_its_answer_from_a_snapshot(lan, monkeypatch):
     monkeypatch.setattr("zyre.replicas.follower.MIN_FREED_BYTES", 0)
     nodes, shops = open_all(lan, Shop, Shop, Shop)

@@ -165,10 +165,11 @@ class Member:
                 with self._waiters_guard:
                     self._waiters.setdefault(call.id, []).append(waiter)
                 try:
-                    self.log.append(encode(call))
+                    self.log.require_capacity()
                 except NoMajority as error:
                     # The call is not in the log, but later numbers will be. So its id must not look like one of these.
                     raise self._no_majority(id or f"{call.id}+") from error
+                self.log.append(encode(call))
             await self._wait(waiter, lambda: waiter.answer is not None, timeout, parker)
         finally:
             if waiter.answer is None:

@@ -41,9 +41,12 @@ class CompactedLog:
         """Call ``function`` after new records, and with True at the log's end. It runs under the lock of the log."""
         self._log._on_change = function
 
-    def append(self, frame: bytes) -> int:
-        """Append a record without blocking, and return its number. Raises like ``AgreedLog.append``."""
+    def require_capacity(self) -> None:
+        """Raise NoMajority or StoreError if too many own records are not committed."""
         self._log._require_capacity()
+
+    def append(self, frame: bytes) -> int:
+        """Append a record without blocking, and return its number. Raises UsageError, StoreError, NodeStopped."""
         return self._log._append((frame,), None)[0].number
 
     def flush(self) -> None:
