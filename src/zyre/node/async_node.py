@@ -26,8 +26,8 @@ from zyre.node.async_bulk import AsyncBulk
 from zyre.node.base import BaseNode
 from zyre.node.calling import AsyncCaller
 from zyre.node.functions import AsyncFunctions
-from zyre.node.replicas import AsyncReplicating
 from zyre.node.running import Run, exit_from_loop
+from zyre.node.services import AsyncReplicating
 from zyre.node.topics import AsyncTopics
 from zyre.payload import Codec, Frame
 from zyre.requests.async_services import new_runner

@@ -14,8 +14,8 @@ from zyre.node.base import BaseNode
 from zyre.node.bulk import Bulk
 from zyre.node.calling import Caller
 from zyre.node.functions import Functions
-from zyre.node.replicas import Replicating
 from zyre.node.running import Run
+from zyre.node.services import Replicating
 from zyre.node.topics import Topics
 from zyre.payload import Codec, Frame
 from zyre.roster import Peer

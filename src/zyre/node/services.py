@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Coroutine
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, Unpack, cast, overload
 
-from zyre.core.host import require_own_process
+from zyre.core.host import require_own_process, require_started
 from zyre.errors import UsageError
 from zyre.identity import PeerId
 from zyre.services.runtime import Runtime, ServiceNode, service_of
@@ -25,12 +25,13 @@ if TYPE_CHECKING:
     from zyre.jobs import FunctionJobs, JobOptions, Jobs
     from zyre.jobs.summons import Summonses
     from zyre.node.base import BaseNode
+    from zyre.replicas import AsyncReplica
     from zyre.share.node_files import NodeFiles
     from zyre.state import State
     from zyre.timeline import Timeline
     from zyre.vitals.service import VitalsService
 
-__all__ = ["Services"]
+__all__ = ["AsyncReplicating", "Replicating", "Services"]
 
 
 def _vitals(node: ServiceNode) -> VitalsService:
@@ -393,3 +394,46 @@ class Services:
         jobs = self._service("jobs", JobsService)
         self._open_if_asked(open, "jobs", group)
         return Jobs(jobs.open(group))
+
+
+def _replica(node: BaseNode, name: str, kind: type, size: int, is_open: bool) -> Any:
+    from zyre.replicas.service import Replicas
+    from zyre.services.trust import require_flag
+
+    require_started(node._node_runtime.host, "replica")
+    return service_of(node, "replica", Replicas).open(name, kind, size, require_flag(is_open))
+
+
+class Replicating:
+    """The method of Node that replicates an object."""
+
+    def replica[T](self, name: str, type: type[T], *, size: int = 0, open: bool = False) -> T:
+        """Return an object of a dataclass that is the same on several computers; see ``zyre.replicas``.
+
+            shop = node.replica("SHOP", Shop, size=3)
+            number = shop.order("pie", 1)       # applied once, on a majority of the disks
+            print(shop.stock)                   # read from this node's copy
+
+        All members run the calls of its methods in one order, so the methods must be deterministic. If a method raises,
+        nothing changes, and the caller gets the exception. If no majority answers within ``Timing.request``, a call
+        raises NoMajority.
+
+        ``size`` is the number of voters. Give it on exactly that many nodes, each with a store. Further members leave
+        it out. Only paired computers are members. With ``open=True`` on both sides, any computer in the network is.
+
+        Raises InvalidName, InvalidType, InvalidConfig, StoreError, NodeNotStarted, NodeStopped.
+        """
+        return cast("T", _replica(cast("BaseNode", self), name, type, size, open))
+
+
+class AsyncReplicating:
+    """The method of AsyncNode that replicates an object."""
+
+    def replica[T](self, name: str, type: type[T], *, size: int = 0, open: bool = False) -> AsyncReplica[T]:
+        """Return an object of a dataclass that is the same on several computers; see ``Node.replica``.
+
+        shop = node.replica("SHOP", Shop, size=3)
+        number = await shop.order("pie", 1)
+        print(await shop.stock)
+        """
+        return cast("AsyncReplica[T]", _replica(cast("BaseNode", self), name, type, size, open))
