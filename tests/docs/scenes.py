@@ -20,6 +20,7 @@ from tests.bridge.mqtt.broker import Broker
 from tests.bridge.nats.server import NatsServer
 from tests.compute.room import Machine
 from tests.peers.harness import unused_port
+from tests.replicas.shops import Shop
 from tests.support.patience import PATIENCE
 from zyre import localsend, services, sockets, testing
 from zyre.bridge.mqtt import MqttBridge
@@ -254,6 +255,13 @@ def growing_log(stage):
 @scene("EventLog.append")
 def event_log(stage):
     stage.provide(log=stage.node.eventlog("SCORES"))
+
+
+@scene("Replicating.replica", "AsyncReplicating.replica", "AsyncReplica", "Replicated.remote")
+def voter_of_a_shop(stage):
+    stage.peer(store="bob.db").replica("SHOP", Shop, size=1).remote(timeout=PATIENCE).restock("pie")
+    stage.provide(Shop=Shop, shop=stage.node.replica("SHOP", Shop), basket="basket 1")
+    stage.replaced[", size=3)"] = f").remote(timeout={PATIENCE})"
 
 
 def render(scene: str, width: int = 0) -> str:

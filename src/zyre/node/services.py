@@ -432,8 +432,9 @@ class AsyncReplicating:
     def replica[T](self, name: str, type: type[T], *, size: int = 0, open: bool = False) -> AsyncReplica[T]:
         """Return an object of a dataclass that is the same on several computers; see ``Node.replica``.
 
-        shop = node.replica("SHOP", Shop, size=3)
-        number = await shop.order("pie", 1)
-        print(await shop.stock)
+            shop = node.replica("SHOP", Shop, size=3)
+            number = await shop.order("pie", 1)
+
+        Reading a field needs ``await``, too.
         """
         return cast("AsyncReplica[T]", _replica(cast("BaseNode", self), name, type, size, open))

@@ -125,6 +125,7 @@ class _Blocking(_Proxy, Replicated):
 class AsyncReplica[T](_Proxy):
     """A replica on an ``AsyncNode``. Await its methods and its fields.
 
+        shop = node.replica("SHOP", Shop, size=3)
         number = await shop.order("pie", 1)
         stock = await shop.stock
 
