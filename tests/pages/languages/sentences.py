@@ -18,8 +18,8 @@ REFUSING_CALLS = {
     *("Refusal", "refused", "NotAdmitted", "Withheld", "Unreadable", "Incomplete"),
     *("PlainTextResponse", "HTTPException"),
 }
-#: Calls with a text that no guest reads: for the log, or for a client that breaks the protocol.
-_OTHER_CALLS = re.compile(r"_log\.\w+|warn\w*|DecodeError|ValueError|TypeError")
+#: Calls with a text that no guest reads: for the log, for a simulation, or for a client that breaks the protocol.
+_OTHER_CALLS = re.compile(r"_log\.\w+|warn\w*|.*\.note_raised|DecodeError|ValueError|TypeError")
 #: The causes for which a picture or film is refused are also kept in tables, far from the call.
 _CAUSE = re.compile("(it|its|the computer's) ")
 _SCRIPT_TEXT = re.compile(r"""^\s*(?://|/?\*).*|\s// .*|(["'`])((?:(?!\1).)*)\1""", re.MULTILINE)
