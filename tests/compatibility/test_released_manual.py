@@ -430,6 +430,11 @@ def files_of(patterns):
     return {path.relative_to(RELEASE) for path in found if path.suffix != ".pyc" and path.name != "README.md"}
 
 
+#: The changelog tells scripts that tap on a page to wait for `data-settling`. Without that step they fail only if they
+#: are fast enough, so `BREAKS` cannot list them, and the examples run with today's driver of the browser.
+UPGRADED = {*files_of("examples/wishes/browser.py")}
+
+
 def code_in(path):
     return fenced(path) if path.suffix == ".md" else path.exists() and path.read_bytes()
 
@@ -448,7 +453,7 @@ def test_each_example_has_a_test():
 @pytest.mark.parametrize(("name", "patterns"), [case(key.split()[0], key, is_full=True) for key in PLAYERS])
 def test_an_example_is_unchanged_or_still_passes_todays_test(name, patterns, tmp_path):
     """Runs that test in a copy of the project which has the example of the release."""
-    changed = [file for file in files_of(patterns) if code_in(RELEASE / file) != code_in(ROOT / file)]
+    changed = [file for file in files_of(patterns) - UPGRADED if code_in(RELEASE / file) != code_in(ROOT / file)]
     with judged(name):
         if changed:
             for entry in ROOT.iterdir():
