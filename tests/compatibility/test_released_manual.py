@@ -66,6 +66,7 @@ BREAKS = [
     Break("names", "order was 'writer' if not given", "The default order is causal"),
     Break("names", "zyre.Missed", "`zyre.Missed` is that exception"),
     Break("names", "was 1000 if not given, and is None", "pass `limit=1000`"),
+    Break("names", "same_identity was False if not given", "pass `same_identity=False`"),
     Break("javascript names", "Room partners is gone", "The ties of sites are gone"),
     Break("fields of site", "(welcome).partners", "The ties of sites are gone"),
     Break("fields of home_page", "(welcome).partners", "The ties of sites are gone"),

@@ -20,6 +20,7 @@ import zyre.web
 from tests.expectations.handed_out import classes_handed_out, name_of
 from tests.peers.harness import unused_port
 from tests.process.programs import run
+from tests.replicas.shops import Shop
 from tests.support import loops
 from tests.support.loops import LOOPS
 from tests.support.nodes import expect, until
@@ -133,6 +134,7 @@ CASES = {
     "jobs.FunctionJobs": lambda node, place: node.jobs(square),
     "jobs.CallTicket": cancelled_call_ticket,
     "jobs.MappedResults": lambda node, place: node.jobs(square).map([1]),
+    "replicas.AsyncReplica in its blocking form": lambda node, place: node.replica("SHOP", Shop),
     "clock.Clock": used_clock,
     "topics.Subscription": lambda node, place: node.subscribe("G"),
     "timeline.Timeline": lambda node, place: node.timeline("film"),
@@ -151,6 +153,7 @@ ASYNC_CASES = {
     "groups.AsyncChanges": lambda node: node.group("G").changes(),
     "groups.AsyncLock": lambda node: node.group("G").lock("door"),
     "requests.AsyncAnswers": lambda node: node.ask("G", "nothing"),
+    "replicas.AsyncReplica": lambda node: node.replica("SHOP", Shop),
     "services.Feed as an iterator": lambda node: aiter(node.state("G").changes()),
 }
 

@@ -208,7 +208,10 @@ MAY_OPEN = {
         *("web.files.media.ffmpeg_errors", "web.files.media.place_removal.any_file", "web.pages.films.conversion"),
         *("web.pages.notes.base_copy", "web.pages.talk.pdf_pages", "files.trash.trash_bin"),
     },
-    "files of the package": {"web.files.icons", "web.files.languages", "web.files.library", "web.http.load_check"},
+    "files of the package": {
+        *("web.files.icons", "web.files.languages", "web.files.library", "web.http.load_check"),
+        "web.pages.films.episodes",
+    },
     "/proc": {"web.pages.door.network"},
     "a folder": {"files.landing"},
     "only on Windows": {"files.source"},

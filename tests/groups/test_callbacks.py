@@ -55,6 +55,7 @@ def test_a_function_that_fails_is_logged_and_goes_on_until_the_state_is_closed(l
     def divide(change):
         seen.append(1 / change.value)
 
+    lan.allow(ZeroDivisionError)
     state.update(a=0, b=2)
     lan.run_for(1)
     assert "ZeroDivisionError" in caplog.text

@@ -17,6 +17,7 @@ IN_THE_FOREGROUND = {
     "cli.security_and_network.pairing_dialogue",
     "cli.security_and_network.private_membership",
     "compute.process",
+    "sim.event_loop",
     "support.system.server_loop",
 }
 

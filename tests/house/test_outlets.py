@@ -53,6 +53,7 @@ RULES = {
         (
             "support.markup",
             "web.files.icons",  # a style sheet of the package, which escaping would break
+            "web.pages.films.tag_times",  # SAMI for the parser of subtitles, which no browser gets
             "web.pages.films.webvtt",  # subtitles need their marks of the writing direction
         ),
     ),
@@ -84,7 +85,10 @@ RULES = {
     "start programs without a shell": Rule(
         r"shell=(?!False)|os\.(system|popen)\(|subprocess_shell",
         "os.system(name)",
-        ("support.system.processes",),  # the host's own command, unchanged
+        (
+            "support.system.processes",  # the host's own command, unchanged
+            "sim.event_loop",  # refuses it
+        ),
     ),
     "use support.system.command_lines, which knows the shells of Windows": Rule(
         r"import shlex|from shlex", "import shlex", ("support.system.command_lines",)

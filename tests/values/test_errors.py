@@ -146,7 +146,7 @@ def test_usage_network_and_peer_errors_are_separate():
 def test_five_bases_catch_every_error_that_programs_can_handle():
     public = [value for name in zyre.__all__ if inspect.isclass(value := getattr(zyre, name))]
     outside = {error for error in public if issubclass(error, ZyreError) and not issubclass(error, BASES)}
-    losses = {zyre.MessagesLost, zyre.Conflict, zyre.LockLost, zyre.Unfinished}
+    losses = {zyre.MessagesLost, zyre.Conflict, zyre.LockLost, zyre.ReplicaError, zyre.Unfinished}
     assert outside == {ZyreError, InternalError, zyre.SocketError, *losses}
 
 

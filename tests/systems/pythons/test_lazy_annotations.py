@@ -17,6 +17,8 @@ ALLOWED = {
     "functions.parameters": "converts arguments to their annotated types",
     "topics.callback": "converts values to the type of a callback's parameter",
     "conversion.records": "builds the types of a class's fields, so they must exist; an error says so",
+    "functions.own_exceptions": "converts the attributes of an exception, and tolerates undefined names",
+    "replicas.definition": "converts the arguments of a method, so their types must exist; an error says so",
 }
 NAMES = """
 import os
