@@ -44,7 +44,7 @@ KEPT = {
 
 def test_each_file_beside_a_store_has_a_test():
     sources = "".join(path.read_text("utf-8") for path in modules().values())
-    assert set(re.findall(r'beside_store\("(.+?)"\)', sources)) == {*KEPT, ".jobs-kept"}
+    assert set(re.findall(r'(?:beside_store|folder_for)\("(.+?)"', sources)) == {*KEPT, ".jobs-kept"}
 
 
 @pytest.mark.parametrize("end", ["kill", "stop"])

@@ -406,6 +406,8 @@ class Host(ABC):
     driver: Driver
     """Without the node's lock, only ``recognise`` and ``flooded`` may be used; see ``calling``."""
     _store_path: object = None
+    choose_folder: Callable[[str, str], str | None] = staticmethod(lambda ending, name: None)
+    """May answer ``folder_for``. A site replaces it, to keep the data of each page with that page."""
     started_at: float
     """The ``unadjusted_time`` of the start."""
     stopped_at: float
@@ -605,6 +607,10 @@ class Host(ABC):
         """The path at which a service keeps its files: the path of the node's store with ``ending`` appended. None if
         the node has no store."""
         return None if self._store_path is None else f"{self._store_path}{ending}"
+
+    def folder_for(self, ending: str, name: str) -> str | None:
+        """The folder in which a service keeps the log, state or document with this name; see ``beside_store``."""
+        return self.choose_folder(ending, name) or self.beside_store(ending)
 
     @property
     def file_threads(self) -> FileThreads:

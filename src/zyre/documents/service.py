@@ -284,7 +284,7 @@ class Documents:
 
     def _automatic_path(self, name: str) -> str | None:
         """The file of a document beside the node's store. None if the node has no store."""
-        folder = self._host.beside_store(".documents")
+        folder = self._host.folder_for(".documents", name)
         return None if folder is None else os.path.join(folder, file_name(name))
 
     def _keep(self, name: str, document: SharedDoc, path: str | os.PathLike[str]) -> None:

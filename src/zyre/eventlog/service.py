@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 import random
-from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -57,11 +56,6 @@ class EventLogs:
         self._bell = Bell(host)
         # Records are numbered from 1 in each run, so each run needs a new writer id to keep them distinct.
         self._own = node.uuid, new_incarnation()
-        folder = host.beside_store(".eventlogs")
-        self._folder = None if folder is None else Path(folder)
-        self.folder_of: Callable[[str], Path | None] = lambda group: self._folder
-        """Returns the folder in which the log of a group gets its subfolder. A site replaces it, to keep the logs of
-        each page with that page."""
         machine = LogMachine(self._own, node.name, self._clock)
         machine.attach(node, "node.eventlog")
         self._limit, self._circles, self._require_opening = machine.limit, machine.circles, machine.require_opening
@@ -97,9 +91,13 @@ class EventLogs:
                 self._join(group)
             return log
 
+    def _folder_of(self, group: str) -> Path | None:
+        folder = self._host.folder_for(".eventlogs", group)
+        return None if folder is None else Path(folder)
+
     def _has_stored_agreed(self, group: str) -> bool:
         """Whether the store has an agreed log of a group, and no records of an ordinary one."""
-        if (folder := self.folder_of(group)) is None:
+        if (folder := self._folder_of(group)) is None:
             return False
         ordinary, agreed = folder / file_name(group), folder / f"{file_name(group)}.agreed"
         return any(agreed.glob("*.agreed")) and not any(ordinary.glob("*.records"))
@@ -112,7 +110,7 @@ class EventLogs:
             )
         if not isinstance(votes, int) or not 0 <= votes <= MAX_VOTERS or (votes and order is None):
             raise InvalidConfig(f"size= is the number of voters of a log with order='agreed', from 1 to {MAX_VOTERS}")
-        if votes and self._folder is None:
+        if votes and self._host.beside_store(".eventlogs") is None:
             raise InvalidConfig(
                 "a node with a vote has to remember it: create the node with store=, as in Node('ada', store="
                 "'ada.db'), or leave out size= to read and append without a vote"
@@ -120,7 +118,7 @@ class EventLogs:
 
     def _open(self, group: str, limits: Limits) -> EventLog:
         hooks: dict[str, Any] = {}
-        disk, folder = None, self.folder_of(group)
+        disk, folder = None, self._folder_of(group)
         keep = limits.complete(None if folder is None else folder / file_name(group))
         if folder is not None:
             clock, threads = self._host.unadjusted_time, self._host.file_threads
@@ -142,7 +140,7 @@ class EventLogs:
 
     def _open_agreed(self, group: str, limits: Limits, votes: int) -> AgreedLog:
         disk = None
-        if (folder := self.folder_of(group)) is not None:
+        if (folder := self._folder_of(group)) is not None:
             clock, threads = self._host.unadjusted_time, self._host.file_threads
             disk = AgreedDisk(folder, group, partial(self._on_written, group), clock, self._bell.ring, threads)
         keep = limits.complete(None if disk is None else disk.folder)

@@ -101,7 +101,7 @@ class States:
                     )
                     self._contents[group] = content
                     self._runner.other_versions.watch(group, f"the state of {group!r}")
-            if is_new and store is None and (folder := self._host.beside_store(".states")):
+            if is_new and store is None and (folder := self._host.folder_for(".states", group)):
                 from zyre.services.storage.file_names import file_name  # most nodes have no store
 
                 try:

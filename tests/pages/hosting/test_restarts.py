@@ -218,16 +218,19 @@ def test_a_page_has_the_same_data_alone_and_behind_a_home_page(web, guest):
 LOGGER = """
 def start(page):
     log = page.node.eventlog(page.group)
+    state, notes = page.node.state(f"{page.name} visits"), page.node.document(f"{page.name} notes")
 
     @page.call
     def visit(guest):
         log.append("visit").wait_stored(60)
-        return len(list(log.read(since="beginning").at_hand()))
+        state["count"] = state.get("count", 0) + 1
+        notes["text"] += "x"
+        return len(list(log.read(since="beginning").at_hand())), state["count"], len(notes["text"])
 """
 
 
 @pytest.mark.full
-def test_each_added_page_keeps_its_log_whichever_pages_are_beside_it(web, guest, tmp_path):
+def test_each_added_page_keeps_its_data_whichever_pages_are_beside_it(web, guest, tmp_path):
     visits = {"ant": 0, "bee": 0}
     for name in visits:
         (tmp_path / name).mkdir()
@@ -237,7 +240,7 @@ def test_each_added_page_keeps_its_log_whichever_pages_are_beside_it(web, guest,
         host = web("--only", "map", *(f"--add={name}" for name in names))
         for name in names:
             visits[name] += 1
-            assert guest(host.url, name).call("visit") == visits[name]
+            assert guest(host.url, name).call("visit") == [visits[name]] * 3
         host.kill()
 
 

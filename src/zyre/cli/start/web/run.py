@@ -377,9 +377,9 @@ def _start_programs(
 
     own_pages: list[Page] = []
     if len(own) > 1:
-        from zyre.cli.start.web.page_logs import keep_logs_with_pages
+        from zyre.cli.start.web.page_stores import keep_data_with_pages
 
-        keep_logs_with_pages(surroundings.node, [data for _, data in own], own_pages)
+        keep_data_with_pages(surroundings.node, [data for _, data in own], own_pages)
     for path, data in own:
         page = own_page(path, surroundings._replace(data=data))
         if any(other.name == page.name for other in pages) or page.name in ready:
