@@ -40,6 +40,15 @@ def test_a_value_that_would_be_lost_is_refused(notes, place, value, text):
     assert (len(notes.get("map", type=pycrdt.Map)), len(notes.get("array", type=pycrdt.Array))) == (0, 0)
 
 
+@pytest.mark.parametrize(("place", "value"), [(0, date.min), (-1, [{1: 2}]), (slice(1, 1), ["fine", date.min])])
+def test_a_refused_assignment_leaves_an_array_as_it_was(notes, place, value):
+    notes["lists"] = pycrdt.Map({"days": pycrdt.Array(["Monday", "Tuesday"])})
+    with pytest.raises(zyre.InvalidType):
+        notes["lists"]["days"][place] = value
+    notes["lists"]["days"][-1] += "s"
+    assert notes["lists"].to_py() == {"days": ["Monday", "Tuesdays"]}
+
+
 def test_bytes_in_a_list_survive_a_change_of_the_list(notes):
     notes["files"] = files = pycrdt.Map({"icons": [b"\xff"]})
     files["icons"].append(b"\x00")

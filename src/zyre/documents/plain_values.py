@@ -36,9 +36,22 @@ def writing_through[T](shared: T, document: SharedDoc) -> T:
     return shared
 
 
+class Array(pycrdt.Array[Any]):
+    """An array that is unchanged if an assignment is refused. pycrdt would already have deleted the old item."""
+
+    def __setitem__(self, key: Any, value: Any) -> None:
+        if isinstance(key, slice):
+            super().__setitem__(key, [storable(item) for item in value])
+            return
+        with self.doc.transaction():
+            index = self._check_index(key)
+            self.insert(index, value)
+            del self[index + 1]
+
+
 class _Interceptor:
     """Intercepts the reads and writes of one pycrdt map or array, by replacing the private methods that they all go
-    through in pycrdt 0.14. Only this one instance is patched, and it keeps its class.
+    through in pycrdt 0.14. Only this one instance is patched.
 
     The replacements call the original methods on a twin of the object. Calling the object itself would create a
     reference cycle, which would keep the node alive.
@@ -48,6 +61,8 @@ class _Interceptor:
         self._document = document
         self._place: str | int = ""
         """The key or index that is being read. pycrdt checks it in the same transaction, right before the read."""
+        if type(shared) is pycrdt.Array:
+            shared.__class__ = Array
         self._twin = twin = object.__new__(type(shared))
         vars(twin).update(vars(shared))
         shared._check_key, shared._check_index = self._check_key, self._check_index
@@ -97,12 +112,7 @@ class _Entry(Source):
         exists = place in shared if isinstance(place, str) else place < len(shared)
         if not (exists and _are_same(shared[place], self.saved)):
             raise Conflict(f"the document {shared.doc._name!r}", str(place))
-        if isinstance(place, str):
-            shared[place] = storable(plain(value))
-        else:
-            # Insert first, so that the old value remains if pycrdt refuses the new one.
-            shared.insert(place, storable(plain(value)))
-            del shared[place + 1]
+        shared[place] = storable(plain(value))
         self.saved = shared[place]
 
 
