@@ -12,8 +12,9 @@ A late write can replace an answer that has counted. So when a question closes, 
 ``counted``, which has ``{ID: [answer, time]}`` for each guest, and their totals to the key ``result ID``. Both follow
 from the state alone, so a restarted program and a second computer come to the same result.
 
-That copy is made a moment later, and the program may be killed before it. So if a question has a deadline, a write that
-replaces a punctual answer also stores that ``[answer, time]`` in the map ``replaced ID``.
+That copy is made a moment later, and the program may be killed before it. Another computer may also take a late write before
+it knows of the deadline. So a write that replaces a punctual answer also stores that ``[answer, time]`` in the map
+``replaced ID``.
 """
 
 from __future__ import annotations
@@ -68,8 +69,6 @@ class Ballots:
         self._access.before_replacing = _save_answer
         self._entries: defaultdict[str, dict[str, Entry]] = defaultdict(dict)
         """A copy of the state, by section and key."""
-        self._previous: dict[Slot, Entry] = {}
-        """The last but one entry of each answer. Another computer may replace it before it knows of the deadline."""
         self._countdowns: dict[str, int] = {}
         """The deadlines of the questions that are still open."""
         self._page = page
@@ -132,8 +131,6 @@ class Ballots:
         """Update our copy. Returns the names of what has changed."""
         changed = set()
         for entry in self._access.take():
-            if entry.section.startswith(_ANSWERS) and (earlier := self._entries[entry.section].get(entry.key)):
-                self._previous[entry.section, entry.key] = earlier
             self._entries[entry.section][entry.key] = entry
             changed.add(entry.section.removeprefix(MAP) or entry.key)
         return changed
@@ -204,8 +201,6 @@ class Ballots:
         saved = self._entries[_REPLACED + question].get(uuid)
         if saved and saved.value is not DELETED and not saved.guest:
             known.append(Answer(*saved.value))
-        if previous := self._previous.get((_ANSWERS + question, uuid)):
-            known.append(_answer_or_blank(previous))
         last = max((one for one in known if one.time <= deadline), key=lambda one: one.time, default=None)
         return last if last and last.value else None
 
@@ -223,7 +218,7 @@ def _save_answer(entry: Entry, read: Callable[[str], Entry]) -> dict[Slot, Any]:
     times = [one.time for one in (ended, right) if one.value is not DELETED]
     if end := _end_of_countdown(opened):
         times.append(end)
-    is_needed = times and answer.time <= min(times) and _size(answer) <= _MAX_VALUE_BYTES
+    is_needed = answer.time <= min(times, default=answer.time) and _size(answer) <= _MAX_VALUE_BYTES
     return {(_REPLACED + question, entry.key): [*answer]} if is_needed else {}
 
 
