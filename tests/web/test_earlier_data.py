@@ -2,7 +2,7 @@
 
 import errno
 import shutil
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from pathlib import Path
 
 import pytest
@@ -10,7 +10,9 @@ import pytest
 import zyre
 from tests.damage.service_formats import lone_node
 from zyre.cli.start.web.page_folders import PageFolders, node_store
+from zyre.cli.start.web.page_stores import PageStores
 from zyre.web.site.group_tag import private_group
+from zyre.web.site.page import Page, Surroundings
 from zyre.web.stores.registry import state_file
 
 SAMPLES = Path(__file__).parents[1] / "compatibility/samples/b217c3594/pages"
@@ -75,9 +77,17 @@ def test_each_page_of_the_user_gets_its_own_state(site):
     assert node_store([*folders.values()]) == node_store([*folders.values()][::-1])
 
 
-def test_pages_stay_together_if_the_page_of_a_state_is_unknown(site):
-    state_file(site, "CHOSEN BY A PROGRAM").touch()
-    assert {*start(site, ("list", "diary"), ()).values()} == {site}
+def test_a_state_that_is_named_after_no_page_moves_to_the_page_that_opens_it(site):
+    with lone_node() as node:
+        node.state("CHOSEN", store=state_file(site, "CHOSEN"))["milk"] = 1
+    folders = start(site, ("list", "diary"), ())
+    with lone_node() as node:
+        surroundings = Surroundings(node, folders["list"], "key", print, False, True)
+        with closing(Page("list", site, surroundings)) as page:
+            PageStores(node, site, [*folders.values()]).add(page)
+            page.group = "CHOSEN"
+            assert page.state["milk"] == 1
+    assert [state_file(folder, "CHOSEN").exists() for folder in (site, folders["list"])] == [False, True]
 
 
 def test_a_private_page_of_version_1_0_keeps_its_group_after_the_move(site):

@@ -609,7 +609,7 @@ class Host(ABC):
         return None if self._store_path is None else f"{self._store_path}{ending}"
 
     def folder_for(self, ending: str, name: str) -> str | None:
-        """The folder in which a service keeps the log, state or document with this name; see ``beside_store``."""
+        """The path at which a service keeps jobs, or the log, state or document with this name."""
         return self.choose_folder(ending, name) or self.beside_store(ending)
 
     @property

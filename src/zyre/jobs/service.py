@@ -72,7 +72,7 @@ class JobsService:
         host = runtime_of(node).host
         if host.lifecycle is not Lifecycle.RUNNING:
             raise why_not(host.lifecycle, "jobs")
-        path = host.beside_store(".jobs")
+        path = host.folder_for(".jobs", "")
         self.host = host
         self.watchdog = runtime_of(node).watchdog
         self.own = node.uuid

@@ -244,6 +244,29 @@ def test_each_added_page_keeps_its_data_whichever_pages_are_beside_it(web, guest
         host.kill()
 
 
+PRINTER = """
+def start(page):
+    @page.call
+    def order(guest):
+        jobs, log = page.node.jobs("PRINT"), page.node.eventlog("ORDERS")
+        jobs.put("a page")
+        log.append("a page").wait_stored(60)
+        return len(jobs.list()), len(list(log.read(since="beginning").at_hand()))
+"""
+
+
+@pytest.mark.full
+def test_jobs_and_logs_that_a_call_opens_stay_with_its_page(web, guest, tmp_path):
+    for name in "ant", "bee", "cat":
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "index.html").write_text("<title>Print</title>")
+    (tmp_path / "bee/program.py").write_text(PRINTER)
+    for count, names in enumerate([("ant", "bee", "cat"), ("bee",), ("cat", "bee", "ant")], 1):
+        host = web("--only", "map", *(f"--add={name}" for name in names))
+        assert guest(host.url, "bee").call("order") == [count, count]
+        host.kill()
+
+
 FRIDGE = """<!doctype html><title>Fridge</title><body><script type="module">
   import { join } from "./zyre.js";
   const room = await join();

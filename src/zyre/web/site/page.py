@@ -161,6 +161,8 @@ class Page:
         """A secret that is appended to the link after the key. The page never sends it to the server."""
         self.on_link: Callable[[str], None] = lambda url: None
         """Called with the link for guests, when the server runs, and again when its address has changed."""
+        self.before_state: Callable[[str], None] = lambda group: None
+        """Called with the page's group before ``state`` is opened."""
         self.round_folder: Path | None = None
         """The folder of the present vote, talk or game; see ``Round``."""
         self._ends = ExitStack()
@@ -190,6 +192,7 @@ class Page:
     @cached_property
     def state(self) -> State:
         """The shared state of the page's group: ``await room.state()`` in the page."""
+        self.before_state(self.group)
         store = state_file(self.surroundings.data, self.group) if self.stores_state else None
         state = self.node.state(self.group, store=store)
         state._content.is_for_guests = True  # even if no guest ever joins

@@ -2,7 +2,10 @@
 
 Each file or folder is renamed singly, and the plan is made from what is left. So if a move is interrupted, the next
 start completes it. Nothing is replaced: if another command has stored data for the same page already, the site keeps
-its own data where it is.
+its own data where it is, because the two had different guests.
+
+If several pages of the user have shared a site, the name of a state or log may not tell its page. It is moved when a
+page opens or names its group.
 """
 
 from __future__ import annotations
@@ -16,7 +19,7 @@ from zyre.services.storage.file_names import file_name
 from zyre.web.site.page_loading import name_and_group
 from zyre.web.stores.registry import state_file
 
-__all__ = ["move_own_pages", "move_ready_page"]
+__all__ = ["move_group", "move_own_pages", "move_ready_page"]
 
 _LOGS: Final = "node.db.eventlogs"
 _EDITION: Final = "site.edition"
@@ -41,13 +44,17 @@ def move_own_pages(site: Path, folders: Mapping[Path, Path], is_direct: bool) ->
 
     plan = {path: folder for name, _, folder in pages for path in _program_files(site, name)}
     of_ready_pages = {state_file(site, name.upper()) for name in {*READY_PAGES} - {name for name, *_ in pages}}
-    for state in {*site.glob("*.state")} - (set() if is_direct else of_ready_pages):
-        if (folder := owner(state.stem)) is None:
-            return False  # a page has chosen this group itself, and we cannot tell which page
-        plan[state] = folder
-    plan |= {log: owner(log.name.removesuffix(".agreed")) or first for log in site.glob(f"{_LOGS}/*")}
+    stored = {path: path.stem for path in {*site.glob("*.state")} - (set() if is_direct else of_ready_pages)}
+    stored |= {log: log.name.removesuffix(".agreed") for log in site.glob(f"{_LOGS}/*")}
+    plan |= {path: folder for path, name in stored.items() if (folder := owner(name))}
     plan |= {path: first for path in site.glob("node.db*") if path.name != _LOGS}
     return _move(site, plan, is_direct)
+
+
+def move_group(site: Path, folder: Path, group: str) -> None:
+    """Move the state and the log of a group, if they are still in ``site``. Raises OSError."""
+    logs = (site / _LOGS / f"{file_name(group)}{ending}" for ending in ("", ".agreed"))
+    _move(site, dict.fromkeys([state_file(site, group), *logs], folder), is_direct=False)
 
 
 def _program_files(site: Path, name: str) -> list[Path]:

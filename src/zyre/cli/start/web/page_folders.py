@@ -17,7 +17,7 @@ from zyre.errors import StoreError
 from zyre.web.digest import digest_of
 from zyre.web.pages.results import home_folder
 
-__all__ = ["UNSHOWN", "PageFolders", "node_store", "paths_of", "subject_of"]
+__all__ = ["UNSHOWN", "PageFolders", "as_store_error", "node_store", "paths_of", "subject_of"]
 
 #: Options that name nothing that their page shows: the places of results and copies, and the inbox that a wall hides.
 #: Changing them gives the page neither a new link nor another folder.
@@ -59,14 +59,14 @@ class PageFolders:
         places = [str(path) for path in paths_of(options) if path != default]
         # The chat behind a home page has no option for its group, and other guests than 'zyre web chat'.
         group = options.get("group", "") if name == "chat" else ""
-        with _as_store_error():
+        with as_store_error():
             folder = self._lock(f"{name}-data", "\0".join([*places, group]))
             return folder if move_ready_page(self._site, name, folder, self._is_direct) else self._site
 
     def of_own(self, paths: Sequence[Path]) -> list[Path]:
         """Return the folder of each page of the user, which is also that of ``zyre web PATH``. Raises StoreError."""
         if self._is_stored and paths:
-            with _as_store_error():
+            with as_store_error():
                 folders = {path: self._lock(path.resolve().stem, str(path.resolve())) for path in paths}
                 if move_own_pages(self._site, folders, self._is_direct):
                     return [folders[path] for path in paths]
@@ -78,7 +78,7 @@ class PageFolders:
 
 
 @contextmanager
-def _as_store_error() -> Iterator[None]:
+def as_store_error() -> Iterator[None]:
     try:
         yield
     except OSError as error:

@@ -22,6 +22,7 @@ from zyre.cli.start.web.default_group import with_default_group
 from zyre.cli.start.web.obstacles import ObstacleReport
 from zyre.cli.start.web.options import SiteSettings
 from zyre.cli.start.web.page_folders import UNSHOWN, PageFolders, node_store, paths_of, subject_of
+from zyre.cli.start.web.page_stores import PageStores
 from zyre.cli.start.web.screen import Code, Screen, side_by_side
 from zyre.cli.start.web.site_links import Purpose
 from zyre.services.circles import circles_of
@@ -375,17 +376,14 @@ def _start_programs(
         start_program(page, **options)
         return page
 
-    own_pages: list[Page] = []
-    if len(own) > 1:
-        from zyre.cli.start.web.page_stores import keep_data_with_pages
-
-        keep_data_with_pages(surroundings.node, [data for _, data in own], own_pages)
+    stores = PageStores(surroundings.node, surroundings.data, [data for _, data in own]) if len(own) > 1 else None
     for path, data in own:
         page = own_page(path, surroundings._replace(data=data))
         if any(other.name == page.name for other in pages) or page.name in ready:
             remedy = f"add '--without {page.name}'" if page.name in READY_PAGES else "rename one"
             raise zyre.UsageError(f"two pages have the name {page.name!r}; {remedy}")
-        own_pages.append(page)
+        if stores:
+            stores.add(page)
         pages.append(start(page, {}))
     for name, options in ready.items():
         try:
@@ -395,4 +393,6 @@ def _start_programs(
             if surroundings.is_direct:
                 raise
             _log.warning("the home page starts without %s: %s", name, error)
+    if stores:
+        stores.claim_named_groups(pages)
     return pages if surroundings.is_direct else [start(ready_page("home", surroundings), {"pages": pages}), *pages]
