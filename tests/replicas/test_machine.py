@@ -14,7 +14,7 @@ from zyre.conversion import to_frames
 from zyre.replicas.copies import Copier
 from zyre.replicas.definition import Definition
 from zyre.replicas.machine import FORGOTTEN, Machine, Unfit
-from zyre.replicas.outcomes import rebuild_exception
+from zyre.replicas.outcomes import describe_exception, rebuild_exception
 from zyre.replicas.records import Call
 
 IDS = itertools.count()
@@ -53,8 +53,8 @@ def test_a_repeated_id_gets_the_first_outcome_even_after_a_snapshot():
     first = shop("order", "pie", 1, id="basket")
     shop = shop.restarted()
     assert shop("order", "pie", 1, id="basket") == first
-    error = rebuild_exception(shop("order", "pie", 1, id="early").outcome.data)
-    assert (type(error), str(error), error.left) == (SoldOut, "only 0 of pie", 0)
+    error = rebuild_exception(shop("order", "pie", 1, id="early").outcome.data, "order", "SHOP")
+    assert (isinstance(error, SoldOut), str(error), error.left) == (True, "only 0 of pie", 0)
     assert shop.machine.state.stock == {"pie": 4}
 
 
@@ -67,6 +67,49 @@ def test_a_call_without_an_id_is_not_applied_again_when_its_result_is_forgotten(
     shop = shop.restarted()
     assert shop("restock", "pie", id="run.1") is FORGOTTEN
     assert shop.machine.state.stock == {"pie": 6}
+
+
+def test_an_id_is_not_applied_again_when_its_result_is_forgotten(monkeypatch):
+    monkeypatch.setattr("zyre.replicas.machine.MAX_NAMED", (2, 1000))
+    shop = Driver(Shop)
+    for basket in range(3000):
+        shop("restock", "pie", id=f"basket {basket}")
+    shop = shop.restarted()
+    assert all(shop("restock", "pie", id=f"basket {basket}") is FORGOTTEN for basket in range(2998))
+    assert shop.machine.state.stock == {"pie": 3000}
+
+
+@pytest.mark.parametrize("error", [SystemExit(3), StopIteration(), type("Unloaded", (BaseException,), {})()])
+def test_a_repeated_call_raises_nothing_that_could_end_the_caller_in_silence(error):
+    assert type(rebuild_exception(describe_exception(error), "order", "SHOP")) is zyre.ServiceError
+
+
+def test_the_version_of_a_method_covers_the_members_that_it_uses():
+    @dataclass
+    class Till:
+        def charge(self) -> int:
+            return self._price() + self.tax
+
+        def beep(self) -> None: ...
+
+        def _price(self):
+            return 1
+
+        @property
+        def tax(self):
+            return 0
+
+    class Dearer(Till):
+        def _price(self):
+            return 2
+
+    class Taxed(Till):
+        @property
+        def tax(self):
+            return 1
+
+    methods = [Definition(kind, zyre.Replicated).methods for kind in (Till, Dearer, Taxed)]
+    assert [len({one[name].version for one in methods}) for name in ("charge", "beep")] == [3, 1]
 
 
 @dataclass

@@ -1,5 +1,6 @@
 """Replicas in the simulator: linearizability under faults, and members that differ."""
 
+import asyncio
 import itertools
 import random
 from dataclasses import dataclass, field
@@ -163,9 +164,45 @@ def test_a_method_that_is_not_deterministic_stops_all_and_its_correction_loses_n
     lan.run_for(10)
     for node in nodes:
         stop_failed(node, "must not use the time")
-    shops = [lan.restart(node).replica("SHOP", Shop, size=size) for node in nodes]
+    shops = [lan.restart(node).replica("SHOP", Shop, size=size, recover=True) for node in nodes]
     lan.run_for(20)
     assert [shop.stock for shop in shops] == [{"pie": 5}] * size
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_a_changed_method_does_not_run_the_calls_of_a_crashed_run(lan, size):
+    nodes, shops = open_all(lan, *[Shop] * size)
+    shops[0].restock("pie", 5)
+    for node in nodes:
+        lan.kill(node)
+    nodes = [lan.restart(node) for node in nodes]
+    for shop in [node.replica("SHOP", Generous, size=size) for node in nodes]:
+        with pytest.raises(zyre.ReplicaError, match=r"restock\(\) is in no snapshot"):
+            shop.order("tart", 0)
+    for node in nodes:
+        stop_failed(node, "recover=True")
+    for kind in Shop, Generous:
+        nodes = [lan.restart(node) for node in nodes]
+        shops = [node.replica("SHOP", kind, size=size) for node in nodes]
+        assert [shop.stock["pie"] for shop in shops] == [5] * size
+        for node in nodes:
+            node.stop()
+
+
+def test_async_members_sell_each_pie_once_through_a_restart(lan):
+    async def sell(node, baskets):
+        shop = node.replica("SHOP", Shop, size=3)
+        await shop.remote(id="delivery", timeout=None).restock("pie", 9)
+        return await asyncio.gather(*(shop.remote(id=basket, timeout=None).order("pie", 1) for basket in baskets))
+
+    nodes = [lan.async_node(name, store=True) for name in NAMES]
+    tasks = [lan.spawn(sell, node, [f"{node.name} {number}" for number in range(3)]) for node in nodes]
+    lan.run_until(lambda: all(task.finished for task in tasks))
+    assert sorted(number for task in tasks for number in task.result) == list(range(1, 10))
+    lan.kill(nodes[0])
+    again = lan.spawn(sell, lan.restart(nodes[0]), ["cleo 0"])
+    lan.run_until(lambda: again.finished)
+    assert again.result == tasks[2].result[:1]
 
 
 def test_without_a_majority_a_call_raises_with_an_id_and_reads_come_from_the_disk(lan):

@@ -71,8 +71,8 @@ class EventLogs:
             with self._runner.use() as machine:
                 machine.circle_changed(group, peer, group, self._host.unadjusted_time())
 
-    def open(self, group: str, limits: Limits, order: str | None, votes: int) -> EventLog:
-        """Return the log of a group, and join the group."""
+    def open(self, group: str, limits: Limits, order: str | None, votes: int, salvages: bool = True) -> EventLog:
+        """Return the log of a group, and join the group. For ``salvages``, see ``AgreedDisk.restore``."""
         limits.check()
         self._check_order(order, votes)
         with self._guard:
@@ -80,7 +80,7 @@ class EventLogs:
             if log is None:
                 self._require_opening(group)
                 is_agreed = bool(order) or self._has_stored_agreed(group)
-                log = self._open_agreed(group, limits, votes) if is_agreed else self._open(group, limits)
+                log = self._open_agreed(group, limits, votes, salvages) if is_agreed else self._open(group, limits)
                 self._runner.other_versions.watch(group, f"the event log of {group!r}")
             elif order and not isinstance(log, AgreedLog):
                 raise InvalidConfig(
@@ -138,14 +138,14 @@ class EventLogs:
             store_limits(keep, disk.folder)
         return log
 
-    def _open_agreed(self, group: str, limits: Limits, votes: int) -> AgreedLog:
+    def _open_agreed(self, group: str, limits: Limits, votes: int, salvages: bool) -> AgreedLog:
         disk = None
         if (folder := self._folder_of(group)) is not None:
             clock, threads = self._host.unadjusted_time, self._host.file_threads
             disk = AgreedDisk(folder, group, partial(self._on_written, group), clock, self._bell.ring, threads)
         keep = limits.complete(None if disk is None else disk.folder)
         self._join(group)
-        memory = Memory() if disk is None else disk.restore(keep.age)
+        memory = Memory() if disk is None else disk.restore(keep.age, salvages)
         with self._host.opening_turn(), self._runner.use() as machine:
             now = self._host.unadjusted_time()
             replica = AgreedReplica(

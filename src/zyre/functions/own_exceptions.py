@@ -61,12 +61,12 @@ class _Rebuilt(ServiceError):
 # -- the provider ------------------------------------------------------------------------------------------------------
 
 
-def details_of(error: Exception, expected: Collection[str]) -> bytes:
-    """Encode an exception if the caller has named its class or one of its bases. Otherwise return no bytes."""
+def details_of(error: Exception, expected: Collection[str], room: int = _MAX_VALUE_BYTES) -> bytes:
+    """Encode an exception if the caller has named its class or one of its bases. Otherwise return no bytes. Values
+    that exceed ``room`` bytes together are left out."""
     classes = [kind.__name__ for kind in type(error).__mro__ if issubclass(kind, Exception)]
     if set(classes).isdisjoint(expected) or isinstance(error, (UnsendableValue, *_ENDS_OF_LOOPS)):
         return b""
-    room = _MAX_VALUE_BYTES
 
     def fits(value: object) -> bool:
         nonlocal room

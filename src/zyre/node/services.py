@@ -396,18 +396,18 @@ class Services:
         return Jobs(jobs.open(group))
 
 
-def _replica(node: BaseNode, name: str, kind: type, size: int, is_open: bool) -> Any:
+def _replica(node: BaseNode, name: str, kind: type, size: int, is_open: bool, recover: bool) -> Any:
     from zyre.replicas.service import Replicas
     from zyre.services.trust import require_flag
 
     require_started(node._node_runtime.host, "replica")
-    return service_of(node, "replica", Replicas).open(name, kind, size, require_flag(is_open))
+    return service_of(node, "replica", Replicas).open(name, kind, size, require_flag(is_open), recover)
 
 
 class Replicating:
     """The method of Node that replicates an object."""
 
-    def replica[T](self, name: str, type: type[T], *, size: int = 0, open: bool = False) -> T:
+    def replica[T](self, name: str, type: type[T], *, size: int = 0, open: bool = False, recover: bool = False) -> T:
         """Return an object of a dataclass that is the same on several computers; see ``zyre.replicas``.
 
             shop = node.replica("SHOP", Shop, size=3)
@@ -421,15 +421,18 @@ class Replicating:
         ``size`` is the number of voters. Give it on exactly that many nodes, each with a store. Further members leave
         it out. Only paired computers are members. With ``open=True`` on both sides, any computer in the network is.
 
+        If stored calls are damaged, or their methods have changed since a crash, the replica raises. Pass
+        ``recover=True`` once to continue anyway.
+
         Raises InvalidName, InvalidType, InvalidConfig, StoreError, NodeNotStarted, NodeStopped.
         """
-        return cast("T", _replica(cast("BaseNode", self), name, type, size, open))
+        return cast("T", _replica(cast("BaseNode", self), name, type, size, open, recover))
 
 
 class AsyncReplicating:
     """The method of AsyncNode that replicates an object."""
 
-    def replica[T](self, name: str, type: type[T], *, size: int = 0, open: bool = False) -> AsyncReplica[T]:
+    def replica[T](self, name: str, type: type[T], *, size: int = 0, open: bool = False, recover: bool = False) -> AsyncReplica[T]:
         """Return an object of a dataclass that is the same on several computers; see ``Node.replica``.
 
             shop = node.replica("SHOP", Shop, size=3)
@@ -437,4 +440,4 @@ class AsyncReplicating:
 
         Reading a field needs ``await``, too.
         """
-        return cast("AsyncReplica[T]", _replica(cast("BaseNode", self), name, type, size, open))
+        return cast("AsyncReplica[T]", _replica(cast("BaseNode", self), name, type, size, open, recover))

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import dataclasses
 import inspect
+import re
+import zlib
 from collections.abc import Callable
+from contextlib import suppress
 from types import FunctionType
 from typing import Any, get_type_hints
 
@@ -21,6 +24,8 @@ class Method:
 
     def __init__(self, kind: type, name: str, function: Callable[..., Any]) -> None:
         self.name, self._function = name, function
+        self.version = _version_of(kind, name)
+        """A checksum of the source of the method and of the members that it uses, or 0 if the source is unknown."""
         self._title = title = f"{kind.__name__}.{name}"
         tests = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
         if any(test(function) for test in tests):
@@ -70,6 +75,16 @@ class Method:
 
     def decode_result(self, frame: bytes) -> Any:
         return from_frames((frame,), self._result, f"the result of {self._title}")
+
+
+def _version_of(kind: type, method: str) -> int:
+    names, source = [method], ""
+    for name in names:
+        for member in (vars(base)[name] for base in kind.__mro__ if name in vars(base)):
+            with suppress(OSError, TypeError):  # it is no function, or was typed at a prompt
+                source += (text := inspect.getsource(getattr(member, "fget", member)))
+                names += sorted(set(re.findall(r"(?:self|super\(\))\.(\w+)", text)) - set(names))
+    return zlib.crc32("".join(source.split()).encode())
 
 
 def _type_of(parameter: inspect.Parameter, hint: Any) -> Any:

@@ -45,7 +45,8 @@ class _Marked(NamedTuple):
 
 
 class Follower:
-    """``on_answer`` is called with the id and the answer of each call, and ``on_loaded`` with each new machine."""
+    """``on_answer`` is called with the id and the answer of each call, and ``on_loaded`` with each new machine. With
+    ``recover``, stored calls are applied even if their methods have changed."""
 
     def __init__(
         self,
@@ -54,9 +55,10 @@ class Follower:
         name: str,
         on_answer: Callable[[str, Answer], None],
         on_loaded: Callable[[Machine], None],
+        recover: bool,
     ) -> None:
         self._log, self._definition, self._name = log, definition, name
-        self._on_answer, self._on_loaded = on_answer, on_loaded
+        self._on_answer, self._on_loaded, self._recovers = on_answer, on_loaded, recover
         self.machine: Machine | None = None
         self.is_leaving = False
         """If so, a snapshot is due as soon as a call is in none."""
@@ -102,11 +104,23 @@ class Follower:
         """Build a machine from the records that we have, for reading while no majority is reachable."""
         backlog = self._backlog
         if self.machine is None and backlog is not None and backlog.is_usable and backlog.items:
-            machine = Machine(self._definition, backlog.snapshot)
+            machine = self._machine_for(backlog)
             for item in backlog.items:
                 if type(item.record) is Call:
                     machine.apply(item.record)
             self.machine = machine
+
+    def _machine_for(self, backlog: Backlog) -> Machine:
+        """A changed method could give a stored call another effect than the one that its caller was told."""
+        versions = {name: method.version for name, method in self._definition.methods.items()}
+        for call in () if self._recovers else (item.record for item in backlog.items):
+            if type(call) is Call and (own := versions.get(call.method)) and call.version not in (0, own):
+                raise Unfit(
+                    f"a call of {call.method}() is in no snapshot yet, and was made with another version of that "
+                    "method. Run that version once more, and end it normally. Or start once with node.replica(..., "
+                    "recover=True), which runs the call with this version"
+                )
+        return Machine(self._definition, backlog.snapshot)
 
     def _read(self, first: int, now: float) -> int:
         end = min(self._log.end, first + _BATCHES_PER_STEP)
@@ -127,7 +141,7 @@ class Follower:
         return end
 
     def _load(self, backlog: Backlog, now: float) -> None:
-        self.machine = machine = Machine(self._definition, backlog.snapshot)
+        self.machine = machine = self._machine_for(backlog)
         machine.is_only_voter = self._log.is_only_voter
         self._round, self._marks, self._parts, self._marked_at = None, {}, Parts(), now
         self._calls = self._marked_calls = self._saved_calls = self._call_bytes = 0

@@ -16,19 +16,19 @@ from zyre.conversion import WrongValue
 from zyre.errors import UsageError
 from zyre.replicas.copies import clone
 from zyre.replicas.definition import Definition, Method
-from zyre.replicas.outcomes import Outcomes, describe_exception
+from zyre.replicas.outcomes import Outcomes, UsedIds, describe_exception
 from zyre.replicas.records import Call, Outcome, Snapshot, encode
 
 __all__ = ["FORGOTTEN", "Answer", "Machine", "Unfit", "checksum_of"]
 
-#: The outcomes of this many calls with an ``id=`` are remembered, with at most this many bytes of results.
+#: The outcomes of this many calls with an ``id=`` are remembered, with at most this many bytes of results. Older
+#: ids are still recognised.
 MAX_NAMED: Final = 100_000, 16 * 1024 * 1024
 #: The same for calls without one. These are repeated only after a timeout, and each enlarges the snapshots.
 MAX_RECENT: Final = 1000, 256 * 1024
-#: For this many runs of members, we remember the number of the last call, so that older ones are never applied twice.
-_MAX_RUNS: Final = 1000
 
 _SAME_VERSION: Final = "Run the same version of the class on all members"
+_CORRECT: Final = "Correct the class, and start once with node.replica(..., recover=True)"
 
 
 class Unfit(Exception):
@@ -56,7 +56,7 @@ class Machine:
 
     def __init__(self, definition: Definition, snapshot: bytes | None) -> None:
         self._definition = definition
-        saved = Snapshot(definition.initial, [], 0, [], [], {})
+        saved = Snapshot(definition.initial, [], 0, [], [], {}, {})
         try:
             if snapshot is not None:
                 saved = msgspec.msgpack.decode(snapshot, type=Snapshot)
@@ -69,6 +69,9 @@ class Machine:
         """A checksum of all results so far, so that members also compare what their callers got."""
         self._named, self._recent = Outcomes(*MAX_NAMED, saved.named), Outcomes(*MAX_RECENT, saved.recent)
         self._runs = saved.runs
+        """For each run of a member, the number of its last call."""
+        self._used = UsedIds(saved.used)
+        """The ids that have left ``_named``."""
         self.is_only_voter = False
         """If so, there is no other member to compare with, and we run the calls twice instead."""
         self.changes = 0
@@ -86,19 +89,20 @@ class Machine:
         if (outcome := self._named.get(id) or self._recent.get(id)) is not None:
             return Answer(outcome)
         run, _, number = id.rpartition(".")
-        return FORGOTTEN if run in self._runs and number.isdecimal() and int(number) <= self._runs[run] else None
+        is_numbered = run in self._runs and number.isdecimal() and int(number) <= self._runs[run]
+        return FORGOTTEN if is_numbered or id in self._used else None
 
     def apply(self, call: Call) -> Answer:
         answer = self.answer_to(call.id)
         if answer is None:
             answer = self._run(call)
-            (self._recent if call.number else self._named).add(call.id, answer.outcome)
+            if call.number:
+                self._recent.add(call.id, answer.outcome)
+            else:
+                for id in self._named.add(call.id, answer.outcome):
+                    self._used.add(id)
         if call.number:
-            run = call.id.rpartition(".")[0]
-            self._runs.pop(run, None)
-            self._runs[run] = call.number
-            if len(self._runs) > _MAX_RUNS:
-                del self._runs[next(iter(self._runs))]
+            self._runs[call.id.rpartition(".")[0]] = call.number
         return answer
 
     def _run(self, call: Call) -> Answer:
@@ -149,7 +153,7 @@ class Machine:
         try:
             return self._definition.encoding.encode(state)
         except UsageError as error:
-            raise Unfit(f"it cannot be stored: {error}. Correct the class, and start the program again") from error
+            raise Unfit(f"it cannot be stored: {error}. {_CORRECT}") from error
 
     def take_snapshot(self) -> tuple[bytes, bytes]:
         """Return the hash that members compare, and an encoded snapshot."""
@@ -162,12 +166,13 @@ class Machine:
         # as 1.0 for 1, or the order within a set.
         self._begin_at(frame)
         tables = list(self._named.items()), list(self._recent.items())
-        snapshot = Snapshot(frame, self._definition.encoding.paths, self._results, *tables, self._runs)
+        paths = self._definition.encoding.paths
+        snapshot = Snapshot(frame, paths, self._results, *tables, self._runs, self._used.buckets)
         return blake2b(frame, digest_size=16, salt=self._results.to_bytes(4)).digest(), encode(snapshot)
 
 
 def not_deterministic(finding: str) -> str:
     return (
         f"{finding}. A method must not use the time, random numbers, files, global variables or the order of a set: "
-        "pass such values as arguments. Correct that, and start the program again"
+        f"pass such values as arguments. {_CORRECT}"
     )

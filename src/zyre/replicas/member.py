@@ -43,7 +43,7 @@ class _Waiter(Bell):
 class Member:
     """The replica called ``name`` on one node."""
 
-    def __init__(self, node: ServiceNode, name: str, definition: Definition, log: CompactedLog) -> None:
+    def __init__(self, node: ServiceNode, name: str, definition: Definition, log: CompactedLog, recover: bool) -> None:
         self.name, self.definition, self.log = name, definition, log
         self._runtime = runtime = runtime_of(node)
         self.host = host = runtime.host
@@ -62,7 +62,7 @@ class Member:
         self._wants_stored = False
         self._stepping = 0
         """The identifier of the background thread, while it may be running a method of the class."""
-        self._follower = Follower(log, definition, node.name, self._on_answer, self._on_loaded)
+        self._follower = Follower(log, definition, node.name, self._on_answer, self._on_loaded, recover)
         self._thread = WorkThread(host, self._step, host.unadjusted_time)
         runtime.last_messages.add(self._save)
         log.watch(self._on_log)
@@ -156,7 +156,7 @@ class Member:
         raises its exception, because a coroutine would replace a StopIteration."""
         self._require_usable()
         waiter = _Waiter(self.host)
-        call = Call(id or "", 0, method.name, arguments)
+        call = Call(id or "", 0, method.name, arguments, method.version)
         try:
             with self._appending:
                 if id is None:
@@ -201,7 +201,7 @@ class Member:
                 "give each call its own id"
             )
         if answer.outcome.has_raised:
-            raise answer.error or rebuild_exception(answer.outcome.data)
+            raise answer.error or rebuild_exception(answer.outcome.data, method.name, self.name)
         return method.decode_result(answer.outcome.data)
 
     async def wait_known(self, timeout: float | None, parker: NewParker) -> None:

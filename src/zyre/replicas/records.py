@@ -13,7 +13,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-__all__ = ["Call", "Hello", "Mark", "Outcome", "Part", "Record", "Report", "Snapshot", "decode", "encode"]
+__all__ = ["Call", "Hello", "Mark", "Outcome", "Part", "Raised", "Record", "Report", "Snapshot", "decode", "encode"]
 
 
 class Hello(Struct, array_like=True, tag=1):
@@ -22,12 +22,13 @@ class Hello(Struct, array_like=True, tag=1):
 
 class Call(Struct, array_like=True, tag=2):
     """A call of a method. If the program has given no id, ``number`` counts such calls of one run from 1, and the id is
-    ``RUN.NUMBER``. Otherwise ``number`` is 0."""
+    ``RUN.NUMBER``. Otherwise ``number`` is 0. ``version`` is the caller's ``Method.version``."""
 
     id: str
     number: int
     method: str
     arguments: dict[str, bytes]
+    version: int = 0
 
 
 class Mark(Struct, array_like=True, tag=3):
@@ -64,6 +65,15 @@ class Outcome(Struct, array_like=True, gc=False):
     data: bytes
 
 
+class Raised(Struct, array_like=True):
+    """The ``data`` of an outcome that has raised. For ``details``, see ``zyre.functions.own_exceptions``."""
+
+    module: str
+    kind: str
+    text: str
+    details: bytes
+
+
 class Snapshot(Struct, array_like=True):
     """All that a member knows at a mark; see ``Machine``."""
 
@@ -73,6 +83,7 @@ class Snapshot(Struct, array_like=True):
     named: list[tuple[str, Outcome]]
     recent: list[tuple[str, Outcome]]
     runs: dict[str, int]
+    used: dict[int, bytes]
 
 
 type Record = Hello | Call | Mark | Report | Part

@@ -28,7 +28,7 @@ class Replicas:
         self._members: dict[str, Member] = {}
         self._guard = ShieldedLock()
 
-    def open(self, name: str, kind: Any, size: int, is_open: bool) -> Any:
+    def open(self, name: str, kind: Any, size: int, is_open: bool, recover: bool) -> Any:
         """Return a proxy for the replica called ``name``."""
         group, runtime = check_group(check_group(name) + _GROUP_SUFFIX), runtime_of(self._node)
         definition = Definition(kind, Replicated)
@@ -37,8 +37,8 @@ class Replicas:
                 open_item(runtime.host, "log", group)
             member = self._members.get(name)
             if member is None or member.is_closed:
-                log = CompactedLog(self._node, group, size)
-                member = self._members[name] = Member(self._node, name, definition, log)
+                log = CompactedLog(self._node, group, size, recover)
+                member = self._members[name] = Member(self._node, name, definition, log, recover)
             elif member.definition.kind is not kind:
                 raise InvalidConfig(f"this node has the replica {name!r} open with another class: close it first")
         return proxy_for(member, runtime.is_async)

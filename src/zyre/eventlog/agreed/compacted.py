@@ -25,11 +25,13 @@ __all__ = ["CompactedLog"]
 
 class CompactedLog:
     """The agreed log of ``group``, with ``size`` as in ``node.eventlog``. Committed records come in batches, which this
-    member numbers by their *place*. Only one thread may read and delete them."""
+    member numbers by their *place*. Only one thread may read and delete them.
 
-    def __init__(self, node: ServiceNode, group: str, size: int) -> None:
+    If the files of a sole voter are damaged, the constructor raises StoreError, unless ``recover`` is true."""
+
+    def __init__(self, node: ServiceNode, group: str, size: int, recover: bool) -> None:
         unlimited = Limits(math.inf, math.inf, math.inf)  # type: ignore[arg-type]
-        log = service_of(node, "eventlog", EventLogs).open(group, unlimited, "agreed", size)
+        log = service_of(node, "eventlog", EventLogs).open(group, unlimited, "agreed", size, salvages=recover)
         assert isinstance(log, AgreedLog)
         self._log, self._replica, self._history = log, log._replica, log._replica.history
         writer, life = self._replica.own

@@ -35,7 +35,7 @@ from zyre.eventlog.log_files import HEAD_BYTES, MAX_FILE_BYTES, LogFile, LogFile
 from zyre.services.storage.file_names import file_name
 from zyre.services.storage.record_file import SYNC_INTERVAL
 from zyre.support.disk.checked_entries import Damage, packed, read_entries
-from zyre.support.disk.damage import report_damage, set_aside
+from zyre.support.disk.damage import damage_error, report_damage, set_aside
 from zyre.support.disk.file_threads import REAL_THREADS, FileThreads
 from zyre.support.disk.syncing import sync
 
@@ -99,13 +99,14 @@ class AgreedDisk(LogFiles):
 
     # -- reading at the start ----------------------------------------------------------------------------------------
 
-    def restore(self, age: float = float("inf")) -> Memory:
+    def restore(self, age: float = float("inf"), salvages: bool = True) -> Memory:
         """Read what earlier runs have written. ``age`` is the number of seconds for which entries are kept. Raises
-        StoreError."""
-        self._open(lambda: self._read_files(age))
+        StoreError. If the files of a sole voter are damaged, it continues with the intact entries. Unless ``salvages``,
+        that raises StoreError, too."""
+        self._open(lambda: self._read_files(age, salvages))
         return self.memory
 
-    def _read_files(self, age: float) -> None:
+    def _read_files(self, age: float, salvages: bool) -> None:
         paths = self._earlier_files(age)
         self.memory = Memory(age)
         files = []
@@ -116,7 +117,7 @@ class AgreedDisk(LogFiles):
             self.memory.saved()
             self._files = files
         except DecodeError as error:
-            if not self._rescue(paths, path, error, age):
+            if not self._rescue(paths, path, error, age, salvages):
                 self._set_aside(paths, path, error)
         if self.memory.commits:
             self._lived.at_least(self.memory.commits[-1].born)
@@ -173,7 +174,7 @@ class AgreedDisk(LogFiles):
             self._report(path, "it ends with a record that was not written completely", "this record is left out")
         return not has_title
 
-    def _rescue(self, paths: list[Path], damaged: Path, error: DecodeError, age: float) -> bool:
+    def _rescue(self, paths: list[Path], damaged: Path, error: DecodeError, age: float, salvages: bool) -> bool:
         """After damage to a file, salvage the readable records and return True, but only if this member is the only
         voter. Otherwise return False.
 
@@ -189,6 +190,9 @@ class AgreedDisk(LogFiles):
                         memory.add(entry[_LABEL_BYTES:], location)
         if not memory.is_only_voter:
             return False
+        if not salvages:
+            remedy = "Restore the folder from a backup, or start once with node.replica(..., recover=True)"
+            raise damage_error(damaged, error.why, loss="confirmed calls may be lost", remedy=remedy)
         lost = memory.fill()
         self.memory = memory
         self._files = [LogFile(path, is_damaged=True) for path in paths]
