@@ -432,7 +432,9 @@ class Replicating:
 class AsyncReplicating:
     """The method of AsyncNode that replicates an object."""
 
-    def replica[T](self, name: str, type: type[T], *, size: int = 0, open: bool = False, recover: bool = False) -> AsyncReplica[T]:
+    def replica[T](
+        self, name: str, type: type[T], *, size: int = 0, open: bool = False, recover: bool = False
+    ) -> AsyncReplica[T]:
         """Return an object of a dataclass that is the same on several computers; see ``Node.replica``.
 
             shop = node.replica("SHOP", Shop, size=3)

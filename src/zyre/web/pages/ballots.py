@@ -12,9 +12,9 @@ A late write can replace an answer that has counted. So when a question closes, 
 ``counted``, which has ``{ID: [answer, time]}`` for each guest, and their totals to the key ``result ID``. Both follow
 from the state alone, so a restarted program and a second computer come to the same result.
 
-That copy is made a moment later, and the program may be killed before it. Another computer may also take a late write before
-it knows of the deadline. So a write that replaces a punctual answer also stores that ``[answer, time]`` in the map
-``replaced ID``.
+That copy is made a moment later, and the program may be killed before it. Another computer may also take a late write
+before it knows of the deadline. So a write that replaces a punctual answer also stores that ``[answer, time]`` in the
+map ``replaced ID``.
 """
 
 from __future__ import annotations
