@@ -163,7 +163,7 @@ class NamedPeer(_IdWithName):
     __slots__ = ()
 
     def __str__(self) -> str:
-        return f"{safe(self.name)} ({self.short})"
+        return self.short if self.name == self.short else f"{safe(self.name)} ({self.short})"
 
     __repr__ = __str__
 

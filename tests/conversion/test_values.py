@@ -393,7 +393,7 @@ def looped() -> list[Any]:
         (Box({"a": [object()]}), "value.item['a'][0] has the type object"),
         (Reading, "value is the class Reading"),
         (iter([]), "send list(...)"),
-        ({(1, 2): 3}, "value has the key (1, 2)"),
+        ({(1, (2,)): 3}, "value has the key (1, (2,))"),
         (looped(), "contains itself"),
         ([b"", looped()], "contains itself"),
         (Box(numpy.array([None])), "value.item cannot be sent: arrays of the type object"),
@@ -449,3 +449,11 @@ def test_sending_and_plain_values_load_no_other_library():
         assert not {"attrs", "numpy", "pydantic"} & set(sys.modules)
     """
     subprocess.run([sys.executable, "-c", program], check=True)
+
+
+@pytest.mark.parametrize("item", [1, b"bytes need the binary form"])
+@pytest.mark.parametrize("key", [(), (1, 2.5), ("a", None, True), ('"\t\\]\x00é\U0001f600', -7)])
+def test_a_flat_tuple_stays_a_key(key, item):
+    value = {key: item, "[1,2]": item}
+    assert from_frames(to_frames(value)) == value
+    assert from_frames(to_frames({key: item}), dict[tuple, type(item)]) == {key: item}

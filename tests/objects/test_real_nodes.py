@@ -1,10 +1,12 @@
 """Objects between real nodes: threads, asyncio and trio, pages and ``zyre call``."""
 
+import asyncio
 import json
 import sqlite3
 import threading
 import time
 from contextlib import aclosing
+from dataclasses import dataclass
 from functools import cached_property
 
 import pytest
@@ -133,3 +135,32 @@ def test_a_page_calls_an_object_that_its_link_names_and_that_has_one_provider():
             until(lambda: "2 nodes offer the object 'psu'" in str(call("psu", "volts")))
             assert "2 nodes offer" in call("psu", "set", 4)
             assert supply.volts == 3
+
+
+@dataclass
+class Radio:
+    station: str = "one"
+
+    @property
+    def songs(self) -> list[str]:
+        return []
+
+    def tune(self) -> None:
+        until(zyre.cancelled)
+
+
+def test_a_proxy_refuses_what_would_do_nothing_and_names_the_member():
+    async def main():
+        async with loops.meeting(config=PATIENT) as (_, bob):
+            bob.object(Radio())
+            radio = bob.remote(Radio)
+            with pytest.raises(zyre.InvalidType, match="only the methods"):
+                (await radio.songs).append("new")
+            with pytest.raises(zyre.InvalidType, match="needs 'await'"):
+                bool(radio.songs)
+            with pytest.raises(AttributeError, match="make it a property"):
+                await radio.station
+            with pytest.raises(zyre.RequestTimeout, match=r"'Radio\.tune'.*remote\(CLASS, name='Radio', timeout"):
+                await bob.remote(Radio, timeout=0.05).tune()
+
+    asyncio.run(main())

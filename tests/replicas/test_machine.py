@@ -3,7 +3,8 @@
 import copy
 import itertools
 import json
-from dataclasses import dataclass, field, make_dataclass
+from collections import defaultdict
+from dataclasses import dataclass, field, make_dataclass, replace
 from datetime import date
 
 import pytest
@@ -11,7 +12,7 @@ import pytest
 import zyre
 from tests.replicas.shops import Shop, SoldOut
 from zyre.conversion import to_frames
-from zyre.replicas.copies import Copier
+from zyre.conversion.read_only import Copier
 from zyre.replicas.definition import Definition
 from zyre.replicas.machine import FORGOTTEN, Machine, Unfit
 from zyre.replicas.outcomes import describe_exception, rebuild_exception
@@ -218,11 +219,48 @@ async def later(self): ...
         (dict, "takes a dataclass itself"),
         (make_dataclass("Bare", [("size", int)]), "give its field 'size' a default"),
         (make_dataclass("Slow", [], namespace={"later": later}), "leave out 'async'"),
+        (make_dataclass("Tally", [], namespace={"count": 0}), "Tally.count has no annotation"),
+        (make_dataclass("Poll", [("votes", dict[str, defaultdict] | None, None)]), "Poll.votes has a defaultdict"),
+        (make_dataclass("Plan", [("rooms", dict[Odd, int] | None, None)]), "Plan.rooms has keys with fields"),
     ],
 )
 def test_an_unfit_class_is_refused_at_once(kind, text):
     with pytest.raises(zyre.InvalidType, match=text):
         Definition(kind, zyre.Replicated)
+
+
+def test_a_defaultdict_is_refused_whatever_its_annotation():
+    poll = make_dataclass("Poll", [("votes", dict[str, int], field(default_factory=lambda: defaultdict(int)))])
+    with pytest.raises(zyre.UsageError, match="Poll has a defaultdict"):
+        Definition(poll, zyre.Replicated)
+
+
+@dataclass
+class Cinema:
+    seats: dict[tuple[str, int], str] = field(default_factory=dict)
+
+    def book(self, seat: tuple[str, int], guest) -> None:
+        self.seats[seat] = guest
+
+
+def test_tuples_serve_as_keys_and_no_argument_loses_its_type():
+    cinema = Driver(Cinema)
+    cinema("book", ("A", 7), "Mia")
+    assert cinema.restarted().machine.state == Cinema({("A", 7): "Mia"})
+    with pytest.raises(zyre.InvalidType, match="would get 'guest' as plain data"):
+        cinema("book", ("A", 8), [Odd()])
+
+
+@pytest.mark.parametrize("slots", [False, True])
+def test_a_dataclass_in_a_copy_refuses_changes_and_serves_as_an_ordinary_one(slots):
+    task = make_dataclass("Task", [("done", bool), ("tags", list[str])], slots=slots)
+    [read] = Copier().copy([value := task(False, ["home"])])
+    with pytest.raises(zyre.InvalidType, match="only the methods"):
+        read.done = True
+    assert (read, value, repr(read), to_frames(read, annotation=task)) == (value, read, repr(value), to_frames(value))
+    for own in copy.copy(read), copy.deepcopy(read), replace(read):
+        own.done = True
+        assert (type(own), own.tags, read) == (task, ["home"], value)
 
 
 def test_a_copy_refuses_changes_and_serves_as_an_ordinary_value():

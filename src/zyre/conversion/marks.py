@@ -3,7 +3,7 @@
 A marked string is followed by a tab. That is white space to other parsers, and it never occurs within a program's own
 strings, because JSON escapes it there.
 
-- A marked key such as ``"7"``, ``"1.5"`` or ``"true"`` is that number, boolean or None.
+- A marked key such as ``"7"``, ``"1.5"`` or ``"true"`` is that number, boolean or None. ``"[1,2]"`` is a tuple.
 - Any other marked key is a field of a pydantic model that was not set explicitly.
 - A marked time has the name of its zone, as in RFC 9557: ``"2030-01-02T03:04:00+01:00[Europe/Rome]"``.
 
@@ -38,7 +38,9 @@ MARK_END: Final = b'"\t'
 #: This is appended to a marked string while it passes through Python's JSON encoder or decoder. It is random and never
 #: sent, so no other string ends with it.
 _STAND_IN: Final = os.urandom(8).hex()
-_SCALAR: Final = re.compile(r"true|false|null|-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:e[-+]?[0-9]+)?")
+_SCALAR: Final = r"true|false|null|-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:e[-+]?[0-9]+)?"
+_ELEMENT: Final = rf'(?:{_SCALAR}|"(?:[^"\\\x00-\x1f]|\\["\\bfnrt]|\\u[0-9a-f]{{4}})*+")'
+_SCALAR_KEY: Final = re.compile(rf"{_SCALAR}|\[(?:{_ELEMENT}(?:,{_ELEMENT})*+)?\]")
 _ZONE: Final = r"\[([\w/+-]{1,64})\]"
 _ZONED: Final = re.compile(rf"([-+:.\dTZ]+){_ZONE}")
 _ZONE_AND_MARK: Final = re.compile(f'{_ZONE}"\t'.encode())
@@ -57,12 +59,14 @@ class Marked(str):
 
 
 class ScalarKey(Marked):
-    """The JSON text of a key that was a number, a boolean or None."""
+    """The JSON text of a key that was a number, a boolean, None, or a tuple of those and of strings."""
 
     __slots__ = ()
 
     def meaning(self) -> object:
-        return int(self) if self.isdigit() else json.loads(self)
+        if self.isdigit():
+            return int(self)
+        return tuple(json.loads(self)) if self.startswith("[") else json.loads(self)
 
 
 class UnsetKey(Marked):
@@ -72,7 +76,7 @@ class UnsetKey(Marked):
 
     @staticmethod
     def of(name: str) -> str:
-        return name if _SCALAR.fullmatch(name) else UnsetKey(name)
+        return name if _SCALAR_KEY.fullmatch(name) else UnsetKey(name)
 
 
 class ZonedText(Marked):
@@ -141,7 +145,7 @@ def _from_stand_ins(data: Any) -> Any:
 def _read_key(key: str) -> str:
     if not key.endswith(_STAND_IN):
         return key
-    if _SCALAR.fullmatch(text := key.removesuffix(_STAND_IN)):
+    if _SCALAR_KEY.fullmatch(text := key.removesuffix(_STAND_IN)):
         return ScalarKey(text)
     return zoned if isinstance(zoned := _read_text(text), ZonedText) else UnsetKey(text)
 

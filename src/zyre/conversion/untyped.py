@@ -17,7 +17,7 @@ from zyre.conversion.kinds import cached_by_type, is_array, is_missing, is_model
 from zyre.conversion.records import hints_of, is_named_tuple, is_record
 from zyre.conversion.writing import simplifier_of
 
-__all__ = ["check_untyped", "has_untyped_fields"]
+__all__ = ["check_untyped", "has_any", "has_untyped_fields"]
 
 #: Stands for a type that the receiver chooses.
 _OPEN: Final[Any] = TypeVar("_OPEN")  # type: ignore[misc]
@@ -40,10 +40,11 @@ def has_untyped_fields(kinds: frozenset[type]) -> bool:
 @cached_by_type
 def _fields_of(kind: type) -> list[tuple[str, Any]]:
     """Return the name and annotation of each field. An annotation without Any is replaced by ``_OPEN``."""
-    return [(name, hint if _has_any(hint, []) else _OPEN) for name, hint in _hints_of(kind).items()]
+    return [(name, hint if has_any(hint, []) else _OPEN) for name, hint in _hints_of(kind).items()]
 
 
-def _has_any(annotation: Any, seen: list[Any]) -> bool:
+def has_any(annotation: Any, seen: list[Any]) -> bool:
+    """Whether an annotation leaves the type of a part open, apart from the fields of its classes."""
     if annotation in seen:
         return False
     seen.append(annotation)
@@ -55,7 +56,7 @@ def _has_any(annotation: Any, seen: list[Any]) -> bool:
             arguments = tuple(_hints_of(kind).values())
         elif kind is Any or (_is_container(kind) and not arguments):
             return True
-        if any(_has_any(argument, seen) for argument in arguments):
+        if any(has_any(argument, seen) for argument in arguments):
             return True
     return False
 

@@ -93,9 +93,13 @@ def _key_to_text(key: object) -> str:
     plain = make_plain(key)
     if isinstance(plain, str):
         return plain
-    if plain is None or isinstance(plain, int) or (isinstance(plain, float) and isfinite(plain)):
-        return ScalarKey(json.dumps(plain))
-    raise Fault(f"has the key {shorten(repr(key))}, which JSON cannot hold: send list(the_dict.items()) instead")
+    if _is_json_scalar(plain) or (isinstance(key, tuple) and all(map(_is_json_scalar, plain))):
+        return ScalarKey(json.dumps(plain, ensure_ascii=False, separators=(",", ":")))
+    raise Fault(f"has the key {shorten(repr(key))}, which JSON cannot hold: use a text, a number or a tuple of those")
+
+
+def _is_json_scalar(data: object) -> bool:
+    return data is None or type(data) in (bool, int, str) or (type(data) is float and isfinite(data))
 
 
 def _leaf_to_plain(value: Any) -> Any:

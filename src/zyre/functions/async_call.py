@@ -84,6 +84,9 @@ class AsyncCall(Coroutine[Any, Any, Any]):
         self.close()
         raise InvalidType(f"with a zyre.AsyncNode, a call of {self._name!r} needs 'await' or 'async for'")
 
+    def __bool__(self) -> NoReturn:
+        self.__iter__()
+
     def __aiter__(self) -> AsyncIterator[Any]:
         return self
 

@@ -68,6 +68,8 @@ class Remote:
         self._node, self._wanted, self._parameters = node, wanted, parameters
         self._timeout = runtime_of(node).config.timing.request if timeout is None else timeout
         self._retry, self._to_all, self._expected = retry, to_all, expected
+        self._finish: Callable[[Any], Any] | None = None
+        """Converts each result."""
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         content = self._encode(args, kwargs)
@@ -159,7 +161,8 @@ class Remote:
 
     def _result(self, reply: Reply) -> Any:
         annotation = Any if self._parameters is None else self._parameters.result_type
-        return _decode(reply.peer, reply.name, annotation, "result", reply.content or (b"null",))
+        result = _decode(reply.peer, reply.name, annotation, "result", reply.content or (b"null",))
+        return result if self._finish is None else self._finish(result)
 
     def _items(self, reply: StreamReply, decode: Callable[[tuple[bytes, ...]], Any]) -> Any:
         from zyre.requests.stream_items import Items
@@ -207,17 +210,19 @@ class Remote:
 
     def _explained(self, error: PeerGone | RequestTimeout, peer: PeerId) -> CallError:
         """Add the remedy to the error of a call that may have run."""
-        name = self._wanted.name
+        name, is_object = self._wanted.name, self._wanted.is_object
+        wanted = f"CLASS, name={name!r}" if is_object else repr(name)
         if isinstance(error, RequestTimeout):
-            error = RequestTimeout(name, error.peer, self._timeout)
-            error._remedy = f"if the function needs more time, call it through node.remote({name!r}, timeout=60)"
+            title = self._parameters.name if is_object and self._parameters else name
+            error = RequestTimeout(title, error.peer, self._timeout)
+            error._remedy = f"if the function needs more time, call it through node.remote({wanted}, timeout=60)"
             if isinstance(peer, GuestId) and self._has_moved(peer):
                 error._remedy = (
                     "it moved to another host during the call, so the request or the reply may be lost. Call again if "
                     "the function may run twice"
                 )
         elif not self._retry:
-            error.add_note(f"The function may have run. If it may run twice, use node.remote({name!r}, retry=True).")
+            error.add_note(f"The function may have run. If it may run twice, use node.remote({wanted}, retry=True).")
         return error
 
     def _has_moved(self, guest: GuestId) -> bool:

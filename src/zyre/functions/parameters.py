@@ -87,7 +87,7 @@ class Parameters:
             self.signature = signature_of(function)
         except ValueError:
             raise InvalidType(f"{function!r} has no signature: call it from a function of your own") from None
-        self._name, self._raises = name, tuple(raises)
+        self.name, self._raises = name, tuple(raises)
         self._member = (member,) if member else ()
         self._parameters = parameters = list(self.signature.parameters.values())
         self._by_position = [one.name for one in parameters if one.kind in _BY_POSITION]
@@ -158,7 +158,7 @@ class Parameters:
             self._if_buildable(_item_of(annotation, annotation) if key == _RESULT else annotation, key)
 
     def _title(self, key: str) -> str:
-        return f"{'the result' if key == _RESULT else f'the parameter {key!r}'} of {self._name!r}"
+        return f"{'the result' if key == _RESULT else f'the parameter {key!r}'} of {self.name!r}"
 
     def _if_buildable(self, annotation: Any, key: str) -> Any:
         """Return the type as which a sender checks a value. A type such as a protocol describes values that can be
@@ -210,13 +210,13 @@ class Parameters:
         try:
             return (encode_arguments(values, plan.slots, plan.keywords), *plan.names)
         except WrongValue as error:
-            raise InvalidArguments(self._name, None, WRONG_ARGUMENTS, self.refusal(error)) from None
+            raise InvalidArguments(self.name, None, WRONG_ARGUMENTS, self.refusal(error)) from None
 
     def _plan_outgoing(self, count: int, keywords: list[str]) -> _Outgoing:
         try:
             self._check_shape(count, keywords)
         except TypeError as error:
-            raise InvalidArguments(self._name, None, WRONG_ARGUMENTS, self.refusal(error)) from None
+            raise InvalidArguments(self.name, None, WRONG_ARGUMENTS, self.refusal(error)) from None
         slots = self._slots(count, keywords, lambda key: self._if_buildable(self._type_or_any(key), key))
         positional = self._by_position[:count]
         given = {*positional, *self._by_name.intersection(keywords)}
@@ -348,7 +348,7 @@ class Parameters:
 
     def refusal(self, error: Exception) -> str:
         """The text of InvalidArguments for an error of ``decode_call``."""
-        return f"{error}; the function is {self._name}{self}"
+        return f"{error}; the function is {self.name}{self}"
 
     def describe(self) -> list[dict[str, str]]:
         """The parameters, as ``Description`` has them."""

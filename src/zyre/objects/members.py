@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+from annotationlib import Format, get_annotations
 from collections.abc import Callable, Collection
 from functools import cached_property, wraps
 from types import ClassMethodDescriptorType, MethodType
@@ -55,11 +56,20 @@ def _reader_of(cached: cached_property[Any], name: str) -> Callable[..., Any]:
     return read
 
 
-def why_no_member(name: str, members: Collection[str]) -> str:
+def why_no_member(kind: type, name: str, members: Collection[str]) -> str:
     """The text of the error for a wrong name."""
-    if (nearest := closest(name, members)) is not None:
+    if not _declares(kind, name) and (nearest := closest(name, members)) is not None:
         return f"there is no method or property {name!r} (did you mean {nearest!r}?)"
     return (
         f"there is no method or property {name!r}, only {', '.join(members):.500}. A plain attribute is not offered, "
         "so make it a property"
+    )
+
+
+def _declares(kind: type, name: str) -> bool:
+    """Whether a class assigns or annotates an attribute."""
+    return not name.startswith("_") and any(
+        name
+        in (*vars(base), *vars(base).get("__static_attributes__", ()), *get_annotations(base, format=Format.STRING))
+        for base in kind.__mro__
     )

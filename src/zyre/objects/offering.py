@@ -26,7 +26,7 @@ class OfferedObject:
         self.name, self.definition = check_function(name), Definition(type(instance))
         self.at_once: int | None = None
         self._offers, self._sends_traceback = offers, sends_traceback
-        self._members = members_of(type(instance), instance)
+        self._kind, self._members = type(instance), members_of(type(instance), instance)
         self._calls = {key: self._function(key, one.call) for key, one in self._members.items()}
         self._setters = {key: self._function(key, one.assign) for key, one in self._members.items() if one.assign}
         # If one method needs the event loop, all run in it, because they share the object's state.
@@ -69,7 +69,7 @@ class OfferedObject:
         if name is None:
             raise Failure(WRONG_ARGUMENTS, self._usage())
         if name not in self._members:
-            raise Failure(WRONG_ARGUMENTS, why_no_member(name[:100], self._members))
+            raise Failure(WRONG_ARGUMENTS, why_no_member(self._kind, name[:100], self._members))
         function = self._calls[name]
         if self._members[name].is_property and (len(args) > 1 or kwargs):
             function = self._setters.get(name, f"the property {name!r} is read-only")

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import is_dataclass
 from typing import Any
 
+from zyre.conversion.read_only import Copier
 from zyre.errors import InvalidType, UsageError
 from zyre.functions.calling import Remote
 from zyre.functions.parameters import Parameters
@@ -36,6 +38,9 @@ class Proxy:
         self._kind, self._name, self._is_async = kind, name, is_async
         self._members = members_of(kind, kind)  # the stubs never run, so they need no real instance
         self._calls = {key: remote(key, one.call) for key, one in self._members.items()}
+        for key, call in self._calls.items():
+            if self._members[key].is_property and isinstance(call, Remote):
+                call._finish = _read_only
         self._setters = {key: remote(key, one.assign) for key, one in self._members.items() if one.assign}
 
     def __getattr__(self, name: str) -> Any:
@@ -61,13 +66,20 @@ class Proxy:
 
     def _require_member(self, name: str) -> None:
         if name not in self._members:
-            raise AttributeError(f"in the class {self._kind.__name__}, {why_no_member(name, self._members)}")
+            raise AttributeError(
+                f"in the class {self._kind.__name__}, {why_no_member(self._kind, name, self._members)}"
+            )
 
     def __dir__(self) -> list[str]:
         return list(self._members)
 
     def __repr__(self) -> str:
         return f"<remote {self._kind.__name__} {self._name!r}>"
+
+
+def _read_only(value: object) -> Any:
+    """Otherwise ``radio.songs.append(song)`` would change only a copy."""
+    return Copier().copy(value) if type(value) in (dict, list, set, tuple) or is_dataclass(value) else value
 
 
 def _usable(remote: Remote | str) -> Remote:

@@ -12,7 +12,9 @@ from types import FunctionType
 from typing import Any, get_type_hints
 
 from zyre.conversion import WrongValue, check_annotation, from_frames, to_frames
+from zyre.conversion.faults import Fault
 from zyre.conversion.records import fields_of
+from zyre.conversion.untyped import check_untyped, has_any
 from zyre.errors import InvalidType
 from zyre.replicas.encoding import Encoding
 
@@ -37,6 +39,7 @@ class Method:
         parameters = list(inspect.signature(function).parameters.values())[1:]
         self._signature = inspect.Signature(parameters)
         self._types = {one.name: _type_of(one, hints.get(one.name, Any)) for one in parameters}
+        self._untyped = {name for name, hint in self._types.items() if has_any(hint, [])}
         self._is_plain = all(one.kind is one.POSITIONAL_OR_KEYWORD for one in parameters)
         self._required = {
             one.name
@@ -56,7 +59,18 @@ class Method:
                 given = self._signature.bind(*args, **kwargs).arguments
             except TypeError as error:
                 raise InvalidType(f"{self._title}: {error}") from None
-        return {name: to_frames(value, name, annotation=self._types[name])[0] for name, value in given.items()}
+        return {name: self._encode(name, value) for name, value in given.items()}
+
+    def _encode(self, name: str, value: object) -> bytes:
+        if name in self._untyped:
+            try:
+                check_untyped(value, self._types[name])
+            except Fault:
+                raise InvalidType(
+                    f"{self._title} would get {name!r} as plain data, such as a dict for a dataclass: annotate this "
+                    "parameter with its type"
+                ) from None
+        return to_frames(value, name, annotation=self._types[name])[0]
 
     def decode_arguments(self, frames: dict[str, bytes]) -> dict[str, Any]:
         """Raises WrongValue if the caller has another version of the method."""
@@ -113,6 +127,12 @@ class Definition:
             if not name.startswith("_") and name not in self.fields and member is not vars(ignored).get(name, self)
         }
         self.methods = {name: Method(kind, name, one) for name, one in members.items() if type(one) is FunctionType}
+        for name in (name for name, one in members.items() if type(one) in (bool, int, float, str, list, dict, set)):
+            if name.islower() and name not in get_type_hints(kind, localns={self.name: kind}):
+                raise InvalidType(
+                    f"{self.name}.{name} has no annotation, so it is no field, and would not be replicated: annotate "
+                    "it with its type, or with ClassVar if it is a constant"
+                )
         self.readable = [*self.fields, *(name for name in members if name not in self.methods)]
         """The fields, properties and constants."""
         self.encoding = Encoding(kind)

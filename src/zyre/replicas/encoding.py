@@ -8,7 +8,7 @@ numbers as keys, which would make the start of a large replica slow.
 from __future__ import annotations
 
 import dataclasses
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import chain
@@ -18,22 +18,26 @@ import msgspec
 
 from zyre.conversion import from_frames, to_frames
 from zyre.conversion.annotations import field_types, members_of, split
+from zyre.conversion.read_only import SCALARS
 from zyre.conversion.records import fields_of, has_own_code, is_record
-from zyre.errors import UsageError
-from zyre.replicas.copies import SCALARS
+from zyre.errors import InvalidType, UsageError
 
 __all__ = ["Encoding"]
 
 _CONTAINERS: Final = (list, set, deque, tuple)
 _CONVERTED, _PACKED = b"C", b"M"
+_NO_DEFAULTDICT: Final = "has a defaultdict, whose factory cannot be stored: use a dict with setdefault, or a Counter"
 
 
 class Encoding:
-    """The encoding of one dataclass."""
+    """The encoding of one dataclass. Raises InvalidType if a field cannot be stored."""
 
     def __init__(self, kind: type) -> None:
         self._kind, self._name = kind, kind.__name__
         parts = list(_parts_of(kind, "", ()))
+        for path, member in parts:
+            if problem := _problem_with(member):
+                raise InvalidType(f"{self._name}.{path} {problem}")
         self.paths = sorted({path for path, _ in parts if path})
         """The names of all fields, also of those in nested classes, such as "open.item"."""
         self._decoder: msgspec.msgpack.Decoder[Any] | None = None
@@ -46,11 +50,7 @@ class Encoding:
         if others := getattr(state, "__dict__", {}).keys() - {field.name for field in fields_of(self._kind)}:
             raise UsageError(f"{self._name}.{min(others)} is no field, so it would not be stored: annotate it")
         data = self._pack(state) or _CONVERTED + to_frames(state, self._name, annotation=self._kind)[0]
-        if (shared := _find_shared(state)) is not None:
-            raise UsageError(
-                f"{self._name} has the same {type(shared).__name__} in two places, which a snapshot would turn into "
-                "two objects: store it once, and refer to it by a key"
-            )
+        _check_parts(state, self._name)
         return data
 
     def _pack(self, state: object) -> bytes | None:
@@ -86,6 +86,15 @@ def _parts_of(annotation: Any, path: str, outer: tuple[Any, ...]) -> Iterator[tu
                 yield from _parts_of(argument, path, (*outer, member))
 
 
+def _problem_with(member: Any) -> str:
+    kind, arguments = split(member)
+    if kind is defaultdict:
+        return _NO_DEFAULTDICT
+    if kind is dict and arguments and any(is_record(split(key)[0]) for key in members_of(arguments[0])):
+        return "has keys with fields, which cannot be stored: use a text, a number or a tuple of those"
+    return ""
+
+
 def _is_simple(member: Any) -> bool:
     kind, arguments = split(member)
     if kind is dict:
@@ -97,8 +106,8 @@ def _is_simple(member: Any) -> bool:
     return kind is ... or (isinstance(kind, type) and kind in SCALARS)
 
 
-def _find_shared(state: object) -> object:
-    """Return a mutable part of an object that occurs twice in it, or None."""
+def _check_parts(state: object, name: str) -> None:
+    """Raise UsageError if an object would behave differently after a snapshot, although it would be equal."""
     seen: set[int] = set()
     level: list[Any] = [state]
     while level:
@@ -107,6 +116,8 @@ def _find_shared(state: object) -> object:
         else:
             parts = []
             for value in level:
+                if isinstance(value, defaultdict):
+                    raise UsageError(f"{name} {_NO_DEFAULTDICT}")
                 if isinstance(value, dict):
                     parts += value.values()
                 elif isinstance(value, _CONTAINERS):
@@ -117,10 +128,12 @@ def _find_shared(state: object) -> object:
                     continue
                 if type(value).__hash__ is None or not (isinstance(value, tuple) or _is_frozen(value)):
                     if id(value) in seen:
-                        return value
+                        raise UsageError(
+                            f"{name} has the same {type(value).__name__} in two places, which a snapshot would turn "
+                            "into two objects: store it once, and refer to it by a key"
+                        )
                     seen.add(id(value))
         level = [part for part in parts if type(part) not in SCALARS]
-    return None
 
 
 def _is_frozen(record: Any) -> bool:

@@ -28,6 +28,10 @@ MAX_NAMED: Final = 100_000, 16 * 1024 * 1024
 MAX_RECENT: Final = 1000, 256 * 1024
 
 _SAME_VERSION: Final = "Run the same version of the class on all members"
+_KEEP_OLD_CALLS: Final = (
+    f"{_SAME_VERSION}. If you have changed the class, let it take the old calls, too, for example with defaults for "
+    "new parameters. To begin without the old data, give the replica another name"
+)
 _CORRECT: Final = "Correct the class, and start once with node.replica(..., recover=True)"
 
 
@@ -107,11 +111,11 @@ class Machine:
 
     def _run(self, call: Call) -> Answer:
         if (method := self._definition.methods.get(call.method)) is None:
-            raise Unfit(f"a member has called {call.method}(), which {self._definition.name} lacks. {_SAME_VERSION}")
+            raise Unfit(f"it has a call of {call.method}(), which {self._definition.name} lacks. {_KEEP_OLD_CALLS}")
         try:
             arguments = method.decode_arguments(call.arguments)
         except WrongValue as error:
-            raise Unfit(f"a call of {call.method}() does not fit: {error}. {_SAME_VERSION}") from error
+            raise Unfit(f"a stored call of {call.method}() does not fit: {error}. {_KEEP_OLD_CALLS}") from error
         try:
             result = method.run(self.state, arguments)
         except (Exception, SystemExit) as error:
@@ -174,5 +178,5 @@ class Machine:
 def not_deterministic(finding: str) -> str:
     return (
         f"{finding}. A method must not use the time, random numbers, files, global variables or the order of a set: "
-        f"pass such values as arguments. {_CORRECT}"
+        f"pass such values as arguments, with defaults for the stored calls. {_CORRECT}"
     )

@@ -10,12 +10,12 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
+from zyre.conversion.read_only import Copier
 from zyre.core.host import ThreadKilled
 from zyre.core.timers import NEVER
 from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, UsageError
 from zyre.eventlog.agreed.compacted import CompactedLog
 from zyre.eventlog.agreed.log import NoMajority
-from zyre.replicas.copies import Copier
 from zyre.replicas.definition import Definition, Method
 from zyre.replicas.follower import Follower
 from zyre.replicas.machine import FORGOTTEN, Answer, Machine, Unfit, checksum_of

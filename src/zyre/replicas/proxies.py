@@ -9,8 +9,8 @@ from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Concatenate, Final, Self, cast
 from uuid import UUID
 
+from zyre.conversion.read_only import refuse_change
 from zyre.errors import InvalidType, NodeStopped, UsageError
-from zyre.replicas.copies import refuse_change
 from zyre.replicas.definition import Method
 from zyre.replicas.member import Member
 from zyre.support.deadline import require_seconds
