@@ -14,13 +14,15 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import logging
 import subprocess
 import tempfile
 from collections.abc import Awaitable, Callable
-from contextlib import ExitStack
+from contextlib import AsyncExitStack, ExitStack
 from dataclasses import dataclass
 from functools import partial
 from importlib import import_module
+from itertools import cycle
 from multiprocessing.connection import Connection
 from statistics import mean
 from time import perf_counter
@@ -71,6 +73,7 @@ async def zyre_member(connection: Connection, index: int, ports: list[int], fold
 
 async def pysyncobj_member(connection: Connection, index: int, ports: list[int], folder: str, seconds: float) -> None:
     library, counter = import_module("pysyncobj"), import_module("pysyncobj.batteries").ReplCounter()
+    logging.disable()  # under load, it warns of each entry that it gets twice
     addresses = [f"127.0.0.1:{port}" for port in ports]
     # With the default periods, each call would wait for timers of 50 and 100 ms.
     settings = library.SyncObjConf(
@@ -94,8 +97,11 @@ async def pysyncobj_member(connection: Connection, index: int, ports: list[int],
 
 
 async def etcd_client(connection: Connection, index: int, ports: list[int], folder: str, seconds: float) -> None:
-    async with import_module("etcd_client").Client([f"http://127.0.0.1:{ports[index]}"]).connect() as client:
-        await take_turns(connection, partial(client.put, b"total", b"1"), seconds)
+    # A client makes one request at a time, so each task needs its own.
+    async with AsyncExitStack() as stack:
+        connect = import_module("etcd_client").Client([f"http://127.0.0.1:{ports[index]}"]).connect
+        clients = cycle([await stack.enter_async_context(connect()) for _ in range(max(AT_ONCE.values()))])
+        await take_turns(connection, lambda: next(clients).put(b"total", b"1"), seconds)
 
 
 def start_etcd(stack: ExitStack, program: str, ports: list[int], folder: str) -> None:

@@ -6,6 +6,7 @@ from __future__ import annotations
 import asyncio
 import math
 import threading
+from collections import deque
 from collections.abc import Callable
 from contextvars import Context
 from typing import Any, Final
@@ -86,6 +87,28 @@ class _Timeouts:
 _TIMEOUTS: Final[WeakValueDictionary[asyncio.AbstractEventLoop, _Timeouts]] = WeakValueDictionary()
 
 
+class _Wakeups:
+    """The tasks of one event loop that other threads have woken. They share one ``call_soon_threadsafe``, because each
+    such call writes to a socket, and the waking thread loses the GIL during the write."""
+
+    def __init__(self) -> None:
+        self.parkers: deque[AsyncioParker] = deque()
+        self.has_begun = False
+
+    def resume_all(self) -> None:
+        self.has_begun = True
+        try:
+            while self.parkers:
+                self.parkers.popleft()._end()
+        finally:
+            if self.parkers:  # a task has raised KeyboardInterrupt or SystemExit, and the loop may run again
+                asyncio.get_running_loop().call_soon(self.resume_all)
+
+
+#: The latest ``_Wakeups`` of each event loop, for as long as it is scheduled.
+_WAKEUPS: Final[WeakValueDictionary[asyncio.AbstractEventLoop, _Wakeups]] = WeakValueDictionary()
+
+
 class AsyncioParker:
     """Lets one task of asyncio wait until it is woken."""
 
@@ -101,8 +124,14 @@ class AsyncioParker:
         if woken is not None and self._thread == threading.get_ident():
             woken.append(self._end)
             return
+        if (wakeups := _WAKEUPS.get(self._loop)) is not None and not wakeups.has_begun:
+            wakeups.parkers.append(self)
+            if not wakeups.has_begun:  # otherwise the loop may have missed this task
+                return
+        wakeups = _WAKEUPS[self._loop] = _Wakeups()
+        wakeups.parkers.append(self)
         try:
-            self._loop.call_soon_threadsafe(self._end)
+            self._loop.call_soon_threadsafe(wakeups.resume_all)
         except RuntimeError:  # the loop is closed, so no task is waiting
             pass
 

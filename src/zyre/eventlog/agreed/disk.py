@@ -268,13 +268,14 @@ class AgreedDisk(LogFiles):
                     self._begin_file(job.begins_after)
                     self._syncs = 0
                     self._load = partial(self._read_run, self._files[-1].path)
+                entries, start = [], self._size
                 for record in job.records:
                     if is_about_membership(record):
                         self._membership[record[0]] = record
                     number = 2 * self._syncs + (record is jobs[-1].records[-1])
-                    start = self._size
-                    self._append(packed(record, number.to_bytes(_LABEL_BYTES, "big")))
-                    written.append((record, (self._load, start, self._size)))
+                    entries.append(packed(record, number.to_bytes(_LABEL_BYTES, "big")))
+                    written.append((record, (self._load, start, start := start + len(entries[-1]))))
+                self._append(b"".join(entries))
             sync(self._descriptor)
             self._sync_folder()
         except OSError:
