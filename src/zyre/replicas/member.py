@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, Final
 
 from zyre.conversion.read_only import Copier
-from zyre.core.host import ThreadKilled
+from zyre.core.host import ThreadKilled, Waker
 from zyre.core.timers import NEVER
 from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, UsageError
 from zyre.eventlog.agreed.compacted import CompactedLog
@@ -36,8 +36,25 @@ _CLOSE_TIMEOUT: Final = 2.0
 _log = logging.getLogger("zyre")
 
 
-class _Waiter(Bell):
-    answer: Answer | None = None
+class _Waiter:
+    """A caller that waits for its answer. A ``Bell`` for each call would take a tenth of the call's time."""
+
+    __slots__ = ("answer", "is_woken", "wakers")
+
+    def __init__(self) -> None:
+        self.answer: Answer | None = None
+        self.is_woken = False
+        self.wakers: list[Waker] = []
+
+    def wake(self) -> None:
+        self.is_woken = True
+        with suppress(IndexError):
+            self.wakers.pop()()
+
+    async def wait(self, timeout: float | None, new_parker: NewParker) -> bool:
+        parker = new_parker()
+        self.wakers = [parker.wake]
+        return self.is_woken or await parker.park(timeout)
 
 
 class Member:
@@ -110,8 +127,9 @@ class Member:
     def _wake_all(self) -> None:
         with self._waiters_guard:
             waiters = [waiter for waiters in self._waiters.values() for waiter in waiters]
-        for bell in (self._bell, *waiters):
-            bell.ring()
+        self._bell.ring()
+        for waiter in waiters:
+            waiter.wake()
 
     def _on_answer(self, id: str, answer: Answer) -> None:
         if id in self._waiters:
@@ -119,7 +137,7 @@ class Member:
                 waiters = self._waiters.pop(id, ())
             for waiter in waiters:
                 waiter.answer = answer
-                waiter.ring()
+                waiter.wake()
 
     def _on_loaded(self, machine: Machine) -> None:
         """Answer the calls that we have not applied ourselves, because a snapshot contains them."""
@@ -138,16 +156,19 @@ class Member:
             raise ObjectClosed("replica", self.name)
         self.log.require_running()
 
-    async def _wait(self, bell: Bell, condition: Callable[[], bool], timeout: float | None, parker: NewParker) -> bool:
+    async def _wait(self, condition: Callable[[], bool], timeout: float | None, parker: NewParker) -> bool:
         def check() -> bool:
             if condition():
                 return True
             self._require_usable()
             return False
 
-        if timeout is None and not await bell.wait_async(check, SILENCE, parker):
-            _log.warning("still waiting for the replica %r: %s", self.name, self.log.status)
-        return await bell.wait_async(check, timeout, parker)
+        if timeout is None and not await self._bell.wait_async(check, SILENCE, parker):
+            self._explain_wait()
+        return await self._bell.wait_async(check, timeout, parker)
+
+    def _explain_wait(self) -> None:
+        _log.warning("still waiting for the replica %r: %s", self.name, self.log.status)
 
     async def call(
         self, method: Method, arguments: dict[str, bytes], id: str | None, timeout: float | None, parker: NewParker
@@ -155,7 +176,7 @@ class Member:
         """Append a call, and wait until this member has applied it. Returns a function that returns its result or
         raises its exception, because a coroutine would replace a StopIteration."""
         self._require_usable()
-        waiter = _Waiter(self.host)
+        waiter = _Waiter()
         call = Call(id or "", 0, method.name, arguments, method.version)
         try:
             with self._appending:
@@ -164,17 +185,21 @@ class Member:
                     call.id = f"{self.log.run}.{call.number}"
                 with self._waiters_guard:
                     self._waiters.setdefault(call.id, []).append(waiter)
+                self._require_usable()  # the replica may have stopped before the waiter was listed
                 try:
                     self.log.require_capacity()
                 except NoMajority as error:
                     # The call is not in the log, but later numbers will be. So its id must not look like one of these.
                     raise self._no_majority(id or f"{call.id}+") from error
                 self.log.append(encode(call))
-            await self._wait(waiter, lambda: waiter.answer is not None, timeout, parker)
+            if not await waiter.wait(SILENCE if timeout is None else timeout, parker) and timeout is None:
+                self._explain_wait()
+                await waiter.wait(None, parker)
         finally:
             if waiter.answer is None:
                 self._forget(call.id, waiter)
         if waiter.answer is None:
+            self._require_usable()
             raise self._no_majority(call.id)
         return partial(self._result_of, method, call, waiter.answer)
 
@@ -211,12 +236,12 @@ class Member:
         if follower.machine is not None:
             return
         patience = self.timeout if timeout is None else timeout
-        if await self._wait(self._bell, lambda: follower.machine is not None, patience, parker):
+        if await self._wait(lambda: follower.machine is not None, patience, parker):
             return
         self._wants_stored = True
         self._thread.wake()
-        await self._wait(self._bell, lambda: not self._wants_stored, None, parker)
-        if not await self._wait(self._bell, lambda: follower.machine is not None, timeout and 0, parker):
+        await self._wait(lambda: not self._wants_stored, None, parker)
+        if not await self._wait(lambda: follower.machine is not None, timeout and 0, parker):
             raise self._no_majority(None)
 
     @property

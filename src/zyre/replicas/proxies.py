@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import suppress
 from functools import partial
+from math import inf
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Concatenate, Final, Self, cast
 from uuid import UUID
@@ -87,6 +88,7 @@ class _Proxy:
             timeout = self._timeout
         elif timeout is not None:
             require_seconds(timeout)
+            timeout = None if timeout == inf else max(0.0, timeout)
         return type(self)(self._member, self._id if id is None else str(id), timeout, self._parker)
 
     def _call(self, method: Method, /, *args: Any, **kwargs: Any) -> Any:
