@@ -11,7 +11,7 @@ msgspec.
 """
 
 from zyre.conversion.faults import UnsendableValue, WrongValue
-from zyre.conversion.frames import from_frames, read_plain, to_frames
+from zyre.conversion.frames import from_frames, parse_all, read_plain, to_frames
 from zyre.conversion.reading import check_annotation, from_plain
 from zyre.conversion.writing import to_plain
 
@@ -21,6 +21,7 @@ __all__ = [
     "check_annotation",
     "from_frames",
     "from_plain",
+    "parse_all",
     "read_plain",
     "to_frames",
     "to_plain",

@@ -6,16 +6,18 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 from contextlib import suppress
-from math import isfinite
+from operator import countOf
 from typing import Any, Final
 
 import msgspec
 
-from zyre.conversion import models, rehearsal
+from zyre.conversion import rehearsal
 from zyre.conversion.arrays.layout import MARK, MAX_JSON_BYTES
 from zyre.conversion.arrays.packing import pack_value
 from zyre.conversion.arrays.unpacking import unpack_marked
+from zyre.conversion.exact import encode_json, exact_writer
 from zyre.conversion.faults import TOO_DEEP, Fault, UnsendableValue, WrongValue, mismatch, too_large
+from zyre.conversion.kinds import cached_by_type
 from zyre.conversion.marks import has_marks, read_marked, write_marked
 from zyre.conversion.reading import from_plain, reader_for
 from zyre.conversion.records import is_record
@@ -25,15 +27,15 @@ from zyre.conversion.writing import make_plain
 from zyre.errors import InvalidType
 from zyre.payload import Join
 
-__all__ = ["from_frames", "read_plain", "to_frames"]
+__all__ = ["from_frames", "parse_all", "read_plain", "to_frames"]
 
 #: Each mark has a tab; see ``marks``. Searching a frame for this one byte is several times faster than searching for
 #: the whole mark.
 _TAB: Final = ord("\t")
-#: A text with up to this many characters, or an integer with as many bits, needs no survey.
-_SMALL: Final = 4096
 
-_encode: Final = msgspec.json.Encoder(enc_hook=lambda model: msgspec.Raw(models.dump_json(model))).encode
+_FEW_PARTS: Final = 16
+
+_is_record: Final = cached_by_type(is_record)
 _decode: Final = msgspec.json.Decoder().decode
 
 
@@ -46,8 +48,14 @@ def to_frames(value: object, name: str = "value", join: Join = b"".join, *, anno
     UnsendableValue: if the value cannot be sent, or would change. In its text, the value has this ``name``.
     InvalidType: if no value can have this annotation.
     """
-    if (annotation is Any or annotation is type(value)) and _is_small_scalar(value):
-        return (_encode(value),)
+    try:
+        frame = exact_writer(type(value) if annotation is Any else annotation)(value)
+    except TypeError:  # the metadata in Annotated need not be hashable
+        frame = None
+    if frame is None and annotation is Any and type(value) in (list, tuple, dict) and value:
+        frame = _write_collection(value)
+    if frame is not None:
+        return (frame,)
     try:
         kinds = frozenset(survey(value))
         frames = (_write(value, join, is_json=NotJson not in kinds),)
@@ -72,6 +80,24 @@ def to_frames(value: object, name: str = "value", join: Join = b"".join, *, anno
     return frames
 
 
+def _write_collection(value: Any) -> bytes | None:
+    """Like ``exact_writer``, for an untyped collection of records, or for a few parts such as a call's arguments."""
+    if (evident := _evident_type(value)) is not None:
+        return exact_writer(evident)(value)
+    if len(value) > _FEW_PARTS or (type(value) is dict and set(map(type, value)) != {str}):
+        return None
+    parts, room = [], MAX_JSON_BYTES
+    for part in value.values() if type(value) is dict else value:
+        kind = (_evident_type(part) if type(part) in (list, dict) and part else None) or type(part)
+        if (frame := exact_writer(kind)(part)) is None or (room := room - len(frame)) < 0:
+            return None
+        parts.append(msgspec.Raw(frame))
+    with suppress(ValueError):  # a key has a lone surrogate
+        frame = encode_json(dict(zip(value, parts, strict=True)) if type(value) is dict else parts)
+        return frame if len(frame) <= MAX_JSON_BYTES else None
+    return None
+
+
 def _rehearse(value: object, frames: tuple[bytes, ...], kinds: frozenset[type]) -> None:
     """Raise Fault unless each record in a value can be read as its own class, and is unchanged then."""
     if (annotation := _evident_type(value)) is not None:
@@ -90,25 +116,17 @@ def _evident_type(value: Any) -> Any:
     """Return the type of a record, or of a list or dict with records of one class. Returns None for other values."""
     kind = type(value)
     if kind is not list and kind is not dict:
-        return kind if is_record(kind) else None
-    item, *others = set(map(type, value if kind is list else value.values()))
-    if others or not is_record(item):
+        return kind if _is_record(kind) else None
+    parts = value if kind is list else value.values()
+    if not _is_record(item := type(next(iter(parts), None))) or countOf(map(type, parts), item) < len(parts):
         return None
     return list[item] if kind is list else dict[str, item]  # type: ignore[valid-type]
-
-
-def _is_small_scalar(value: object) -> bool:
-    if type(value) is float:
-        return isfinite(value)
-    if type(value) is str:
-        return len(value) <= _SMALL and value.isascii()
-    return (type(value) is int and value.bit_length() <= _SMALL) or type(value) is bool or value is None
 
 
 def _write(value: object, join: Join, *, is_json: bool) -> Any:
     if is_json:
         try:
-            return _within_limit(_encode(value))
+            return _within_limit(encode_json(value))
         except Fault:
             raise
         except Exception:  # a text has a lone surrogate, or a model's serializer has raised, which is named below
@@ -127,7 +145,7 @@ def _as_json(data: object) -> bytes | None:
     kinds = survey(data)
     if NotJson not in kinds:
         with suppress(ValueError):  # a lone surrogate, or an integer with thousands of digits
-            return _encode(data)
+            return encode_json(data)
     elif not has_marks(kinds):
         return None
     with suppress(TypeError, ValueError):
@@ -159,6 +177,17 @@ def from_frames(frames: Sequence[bytes | memoryview], annotation: Any = Any, nam
         except Exception:  # ``read`` decides
             pass
     return reader.read_as(name, read_plain((text,), name), has_marks=is_marked)
+
+
+def parse_all(frames: Sequence[bytes], annotation: Any) -> list[Any]:
+    """Decode values that have one frame each, for as long as they need no special care. Use ``from_frames`` for the
+    rest. Raises InvalidType."""
+    values: list[Any] = []
+    parse = reader_for(annotation, "value").parse
+    if parse is not None and sum(map(len, frames)) <= MAX_JSON_BYTES and _TAB not in b"".join(frames):
+        with suppress(Exception):  # ``extend`` keeps the values before the one that has failed
+            values.extend(map(parse, frames))
+    return values
 
 
 def _has_marked_header(frame: bytes | memoryview) -> bool:

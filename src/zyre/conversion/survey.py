@@ -21,13 +21,21 @@ from zyre.conversion.records import fields_of, has_properties, is_record
 from zyre.conversion.times import is_fixed
 from zyre.support.live_values import LiveDict, LiveList
 
-__all__ = ["BoundedDeque", "NotJson", "survey"]
+__all__ = [
+    "BYTES_PER_ELEMENT",
+    "FEW_ELEMENTS",
+    "LARGEST_EXACT",
+    "BoundedDeque",
+    "NotJson",
+    "is_written_alike",
+    "survey",
+]
 
 #: Each element of a list or dict takes at least this many bytes of JSON.
-_BYTES_PER_ELEMENT: Final = 2
+BYTES_PER_ELEMENT: Final = 2
 #: A list with more elements is first tested for having only numbers, which is faster than a loop.
-_FEW_ELEMENTS: Final = 32
-_LARGEST_EXACT: Final = 2**53
+FEW_ELEMENTS: Final = 32
+LARGEST_EXACT: Final = 2**53
 _NUMBERS: Final = frozenset((bool, int, float))
 _WRITTEN_ALIKE: Final = (("datetime", "date"), ("uuid", "UUID"), ("decimal", "Decimal"))
 
@@ -55,10 +63,10 @@ def survey(value: object) -> set[type]:
 
 def _visit(parts: Collection[Any], found: set[type], room: int) -> int:
     """Return how many of the ``room`` bytes of JSON are left after these parts, at most."""
-    room -= _BYTES_PER_ELEMENT * (count := len(parts))
+    room -= BYTES_PER_ELEMENT * (count := len(parts))
     if room < 0:
         raise too_large(MAX_JSON_BYTES - room)
-    if count > _FEW_ELEMENTS and _are_finite_numbers(parts):
+    if count > FEW_ELEMENTS and _are_finite_numbers(parts):
         return room
     for part in parts:
         kind = type(part)
@@ -68,7 +76,7 @@ def _visit(parts: Collection[Any], found: set[type], room: int) -> int:
             if not isfinite(part):
                 found |= {NotJson, float}
         elif kind is int:
-            if not -_LARGEST_EXACT <= part <= _LARGEST_EXACT:
+            if not -LARGEST_EXACT <= part <= LARGEST_EXACT:
                 found.add(int)
         elif kind is bool or part is None:
             pass
@@ -94,7 +102,7 @@ def _visit(parts: Collection[Any], found: set[type], room: int) -> int:
 
 def _are_finite_numbers(parts: Collection[Any]) -> bool:
     kinds = set(map(type, parts))
-    if not kinds <= _NUMBERS or (int in kinds and max(map(abs, parts)) > _LARGEST_EXACT):
+    if not kinds <= _NUMBERS or (int in kinds and max(map(abs, parts)) > LARGEST_EXACT):
         return False
     return isfinite(sum(parts))
 
@@ -114,6 +122,11 @@ def _visit_object(value: Any, found: set[type], room: int) -> int:
         found.add(NotJson)
         return room
     return _visit(parts, found, room)
+
+
+def is_written_alike(kind: type) -> bool:
+    """Whether msgspec writes the instances of a class as we do."""
+    return _look_at(kind)[0]
 
 
 @cached_by_type

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from math import isfinite
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -18,8 +17,6 @@ __all__ = ["Arguments", "Slot", "decode_argument", "encode_arguments", "encode_v
 #: The arguments of a call by position and by name, before they are decoded.
 type Arguments = tuple[list[Any], Mapping[str, Any]]
 
-#: Longer texts take the usual way, which checks the size of the frame.
-_MAX_SHORT_CHARS: Final = 4096
 #: A frame with a tab has marks, which ``msgspec.Raw`` would drop from the ends of its parts.
 _TAB: Final = ord("\t")
 
@@ -37,26 +34,9 @@ class Slot(NamedTuple):
     annotation: Any
 
 
-def _needs_no_check(value: object, annotation: Any) -> bool:
-    """Whether a value is a scalar that fits its annotation, and that JSON holds as it is."""
-    kind = type(value)
-    if annotation is not kind and annotation is not Any and (kind is not int or annotation is not float):
-        return False
-    if type(value) is int:
-        return annotation is not float or abs(value) <= 2**53
-    if type(value) is str:
-        return len(value) <= _MAX_SHORT_CHARS
-    return isfinite(value) if type(value) is float else kind is bool or value is None
-
-
 def encode_value(value: object, name: str, annotation: Any) -> tuple[bytes, ...]:
-    """Like ``to_frames``, but faster for a scalar, and for an array."""
-    if _needs_no_check(value, annotation):
-        try:
-            return (_encode(value),)
-        except ValueError:  # a text has a lone surrogate, or an integer has too many digits
-            pass
-    elif _is_raw_data(value):
+    """Like ``to_frames``, but faster for an array."""
+    if _is_raw_data(value):
         try:
             from_plain(value, annotation, name)
         except WrongValue as error:
@@ -81,9 +61,7 @@ def encode_arguments(values: Sequence[object], slots: Sequence[Slot], keywords: 
     parts: list[object] = []
     is_json = True
     for value, (name, annotation) in zip(values, slots, strict=True):
-        if _needs_no_check(value, annotation):
-            parts.append(value)
-        elif _is_raw_data(value):
+        if _is_raw_data(value):
             from_plain(value, annotation, name)
             is_json = False
         else:
@@ -91,11 +69,9 @@ def encode_arguments(values: Sequence[object], slots: Sequence[Slot], keywords: 
             is_json = is_json and not frame.startswith(MARK)
             parts.append(msgspec.Raw(frame))
     if is_json:
-        try:
+        with suppress(ValueError):  # a keyword has a lone surrogate
             if len(frame := _encode(_pack(parts, keywords))) <= MAX_JSON_BYTES:
                 return frame
-        except ValueError:  # as in ``encode_value``
-            pass
     return to_frames(_pack(values, keywords), "arguments")[0]
 
 
