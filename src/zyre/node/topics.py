@@ -63,8 +63,7 @@ class Topics(_Publishing):
         """
         if unknown:
             refuse_keywords("send", self.publish, unknown)
-        node: Any = self
-        return (self._publisher or self._load_publisher()).publish(node.shout, topic, value, retain, mode)
+        return (self._publisher or self._load_publisher()).publish(self, topic, value, retain, mode)
 
     @overload
     def subscribe[T](
@@ -128,8 +127,7 @@ class AsyncTopics(_Publishing):
         """
         if unknown:
             refuse_keywords("send", self.publish, unknown)
-        node: Any = self
-        return await (self._publisher or self._load_publisher()).publish_in_task(node.shout, topic, value, retain, mode)
+        return await (self._publisher or self._load_publisher()).publish_in_task(self, topic, value, retain, mode)
 
     @overload
     def subscribe[T](

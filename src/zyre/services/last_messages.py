@@ -61,6 +61,7 @@ class LastMessages:
         self.kept_groups: set[str] = set()
         """The groups in which sending without receivers needs no warning: those of pages, and those that retain
         messages for members that join later."""
+        self.retained_topics: Container[str] = ()
         self.topics: Container[str] = ()
         """The groups to which the program has sent with ``publish``. A warning about them speaks of subscribers instead
         of members."""
@@ -162,6 +163,8 @@ class LastMessages:
         group = self._group_without_receivers or self._too_early or ""
         if group and self._host.ask(lambda machine: machine.lossless.absent.have_subscribed(group)):
             return  # the group has subscribers, although they are absent
+        if group in self.retained_topics and not self._host.is_new:
+            return  # the program has kept its value for late subscribers, as the warning would advise
         if group in self.topics:
             _log.warning(
                 "%r has published to %r, but no other node had subscribed to it. A value reaches only the subscribers "

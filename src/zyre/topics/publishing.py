@@ -3,22 +3,19 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable
-from typing import Final, TypeAlias
+from typing import Any, Final
 
 from zyre.conversion import to_frames
 from zyre.core.host import Lifecycle, why_not
+from zyre.core.messaging.outcome import LOSSLESS
 from zyre.errors import InvalidType, UsageError
 from zyre.services.runtime import ServiceNode
 from zyre.topics.router import router_of
 from zyre.valid_names import check_text
-from zyre.waiting.receipts import Receipts
-from zyre.waiting.waits import new_async_parker
+from zyre.waiting.receipts import Receipts, taken_by
+from zyre.waiting.waits import TURN, checkpoint, new_async_parker
 
 __all__ = ["Publisher"]
-
-_Shout: TypeAlias = Callable[..., Receipts]
-_AsyncShout: TypeAlias = Callable[..., Awaitable[Receipts]]
 
 #: Cached for speed: looking up a member of an Enum would take measurable time for every message.
 _RUNNING: Final = Lifecycle.RUNNING
@@ -35,8 +32,8 @@ _log = logging.getLogger("zyre")
 
 
 class Publisher:
-    """Implements ``publish``. The node's ``shout`` method is passed to each call instead of being stored, because a
-    stored method would prevent garbage collection of the node.
+    """Implements ``publish``. The node is passed to each call instead of being stored, because that would prevent
+    its garbage collection.
 
     Threads and tasks each have their own method. A shared coroutine would slow down every value that a thread
     publishes.
@@ -49,55 +46,90 @@ class Publisher:
         self._modes: dict[str, str] = {}
         """The default mode of each topic that has been checked."""
         self._router.runtime.last_messages.topics = self._modes
-        self._latest = self._router.retained.latest
+        self._lossless: set[str] = set()
+        """Those of them with the mode "lossless"."""
+        self._routes, self._retained = self._router.routes, self._router.retained
+        self._latest, self._batches = self._retained.latest, self._host.sending.group_batches
+        self._router.runtime.last_messages.retained_topics = self._latest
         self._has_warned = False
+        self._turns = 0
 
-    def publish(self, shout: _Shout, topic: str, value: object, retain: bool, mode: str | None) -> Receipts:
-        self._check(topic, retain, mode)
+    def publish(self, node: Any, topic: str, value: object, retain: bool, mode: str | None) -> Receipts:
+        if mode is not None or type(retain) is not bool or type(topic) is not str or topic not in self._lossless:
+            self._check(topic, retain, mode)
         frames, router = to_frames(value), self._router
+        if mode is None and (sent := self._append(node, topic, frames, retain)) is not None:
+            return sent
+        self._require_running()
         while router.routes.by_pattern and router.has_full_reader(topic):
             self._host.new_parker().park(_POLL_INTERVAL)
         if not retain:
             if topic in self._latest:
                 self._latest.discard(topic)
-            receipts = shout(topic, *frames, mode=mode)
+            receipts: Receipts = node.shout(topic, *frames, mode=mode)
             if router.routes.by_pattern:
                 router.deliver_own(topic, frames)
             return receipts
         sent = None
         router.retained.begin(topic)
         try:
-            sent = shout(topic, *frames, mode=mode)
+            sent = node.shout(topic, *frames, mode=mode)
             return sent
         finally:
             router.end_retaining(topic, frames, was_sent=sent is not None)
 
-    async def publish_in_task(
-        self, shout: _AsyncShout, topic: str, value: object, retain: bool, mode: str | None
-    ) -> Receipts:
-        self._check(topic, retain, mode)
+    async def publish_in_task(self, node: Any, topic: str, value: object, retain: bool, mode: str | None) -> Receipts:
+        if mode is not None or type(retain) is not bool or type(topic) is not str or topic not in self._lossless:
+            self._check(topic, retain, mode)
         frames, router = to_frames(value), self._router
+        self._turns += 1
+        if self._turns % TURN == 0:
+            await checkpoint()
+        if mode is None and (sent := self._append(node, topic, frames, retain)) is not None:
+            return sent
+        self._require_running()
         while router.routes.by_pattern and router.has_full_reader(topic):
             await new_async_parker().park(_POLL_INTERVAL)
         if not retain:
             if topic in self._latest:
                 self._latest.discard(topic)
-            receipts = await shout(topic, *frames, mode=mode)
+            receipts: Receipts = await node.shout(topic, *frames, mode=mode)
             if router.routes.by_pattern:
                 router.deliver_own(topic, frames)
             return receipts
         sent = None
         router.retained.begin(topic)
         try:
-            sent = await shout(topic, *frames, mode=mode)
+            sent = await node.shout(topic, *frames, mode=mode)
             return sent
         finally:
             router.end_retaining(topic, frames, was_sent=sent is not None)
 
-    def _check(self, topic: str, retain: bool, mode: str | None) -> None:
-        """Raise an error if the node cannot publish with these arguments."""
+    def _append(self, node: Any, topic: str, frames: tuple[bytes, ...], retain: bool) -> Receipts | None:
+        """In a flood, add a value to the open batch, as ``shout`` would. Returns None if it needs more than that."""
+        batch = self._batches.get(topic) or self._batches.get("")
+        if batch is None or batch.care is not LOSSLESS or node._is_early or topic not in self._lossless:
+            return None
+        if self._routes.by_pattern and self._routes[topic]:
+            return None
+        if (topic in self._latest) is not retain:
+            return None
+        if not retain:
+            return None if (members := batch.take_for(topic, frames)) is None else taken_by(members)
+        # This never waits, so one lock can cover it, and no reply to a subscriber comes between the two steps.
+        with self._retained.lock:
+            if self._routes[topic] or (members := batch.take_for(topic, frames)) is None:
+                return None
+            self._retained.keep(topic, frames)
+        return taken_by(members)
+
+    def _require_running(self) -> None:
         if self._host.lifecycle is not _RUNNING:
             raise why_not(self._host.lifecycle, "publish", self._host.sending.has_stop_call)
+
+    def _check(self, topic: str, retain: bool, mode: str | None) -> None:
+        """Raise an error if the node cannot publish with these arguments."""
+        self._require_running()
         if retain is not False and retain is not True:
             raise InvalidType(f"retain is {retain!r}; it must be True or False")
         default = (self._modes.get(topic) if type(topic) is str else None) or self._check_topic(topic)
@@ -112,5 +144,8 @@ class Publisher:
             _log.warning("publish() takes %r as the name of one topic. Only subscribe() knows patterns", topic)
         if len(self._modes) >= _MAX_CHECKED_TOPICS:
             self._modes.clear()
+            self._lossless.clear()
         mode = self._modes[topic] = self._group_modes.get(topic, self._default_mode)
+        if mode == "lossless":
+            self._lossless.add(topic)
         return mode

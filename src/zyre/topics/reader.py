@@ -5,9 +5,14 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any, Final, NamedTuple
+from itertools import repeat
+from operator import attrgetter, itemgetter
+from typing import Any, Final
 
-from zyre.conversion import WrongValue, check_annotation, from_frames
+from msgspec import Struct
+from msgspec.structs import replace
+
+from zyre.conversion import WrongValue, check_annotation, from_frames, parse_all
 from zyre.conversion.arrays.layout import MARK
 from zyre.errors import ForkedNodeError, MessagesLost, NodeStopped
 from zyre.events import Shout
@@ -33,6 +38,10 @@ _MAX_TOPICS: Final = 100_000
 #: To detect a duplicate value cheaply, only its size and this many of its first bytes are hashed.
 _SAMPLE_BYTES: Final = 4096
 
+_CONTENT: Final = attrgetter("content")
+_TOPIC: Final = attrgetter("group")
+_FIRST: Final = itemgetter(0)
+
 _log = logging.getLogger("zyre")
 
 
@@ -43,7 +52,7 @@ class SubscriptionClosed(NodeStopped):
         return "this subscription is closed; node.subscribe() returns a new one"
 
 
-class _Last(NamedTuple):
+class _Last(Struct, gc=False):
     """The sender, time and hash of the last message that a subscription has received on one topic."""
 
     peer: PeerId
@@ -152,7 +161,7 @@ class Reader(Feed[Any]):
         with self._guard:
             for name in self.last if topic is None else self.last.keys() & {topic}:
                 if (last := self.last[name]).peer == peer and last.is_sampled:
-                    self.last[name] = last._replace(digest=None)
+                    self.last[name] = replace(last, digest=None)
 
     def add_retained(self, batch: Batch, published_at: float) -> bool:
         """Queue a retained value, unless this subscription has a newer one, or any from the same sender.
@@ -203,7 +212,7 @@ class Reader(Feed[Any]):
             self.dropped += len(gone.shouts)
             for shout in gone.latest:
                 if (last := self.last.get(shout.group)) is not None and last.key == key:
-                    self.last[shout.group] = last._replace(digest=None)
+                    self.last[shout.group] = replace(last, digest=None)
                     self._stale.add(last.peer)
 
     def _announce(self) -> None:
@@ -271,8 +280,17 @@ class Reader(Feed[Any]):
 
     def _decode(self, batch: Batch) -> list[Any]:
         name, peer, is_retained = batch.shouts[0].name, batch.shouts[0].peer, batch.is_retained
-        annotation, yields_values, items = self.annotation, self.yields_values, []
-        for shout in batch.shouts:
+        annotation, yields_values, shouts = self.annotation, self.yields_values, batch.shouts
+        items: list[Any] = []
+        if (
+            annotation is not bytes
+            and len(shouts) > 1
+            and set(map(len, contents := list(map(_CONTENT, shouts)))) == {1}
+        ):
+            items = parse_all(list(map(_FIRST, contents)), annotation)
+            if not yields_values:
+                items = list(map(Message, map(_TOPIC, shouts), items, repeat(name), repeat(peer), repeat(is_retained)))
+        for shout in shouts[len(items) :]:
             try:
                 value = _bytes_of(shout.content) if annotation is bytes else from_frames(shout.content, annotation)
             except Exception as error:  # the program's own class may raise anything

@@ -23,6 +23,8 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from msgspec import Struct
+
 from zyre.core.messaging.outcome import LOSSLESS, Outcome
 from zyre.core.peers.groups import permits
 from zyre.core.timers import NEVER
@@ -57,7 +59,7 @@ _MAX_MESSAGES_PER_STEP: Final = 200
 _MAX_GUEST_VALUES_PER_STEP: Final = 100
 
 
-class _Kept(NamedTuple):
+class _Kept(Struct, gc=False):
     frames: tuple[bytes, ...]
     published_at: float
     networks: set[str]
@@ -132,8 +134,12 @@ class Retained:
         if not self._sending[topic]:
             del self._sending[topic]
         if was_sent:
-            self._values[topic] = _Kept(frames, self._host.now(), self._host.machine.networks)
-            self.latest.add(topic)
+            self.keep(topic, frames)
+
+    def keep(self, topic: str, frames: tuple[bytes, ...]) -> None:
+        """The caller holds ``lock``."""
+        self._values[topic] = _Kept(frames, self._host.now(), self._host.machine.networks)
+        self.latest.add(topic)
 
     def give_own(self, reader: Reader) -> None:
         """Give a new subscription the values of its own node. The caller holds ``lock``."""
@@ -162,7 +168,7 @@ class Retained:
             topic, token = query
             value = self._values.get(topic) if token is None or topic in self.latest else None
             # ``host.ask`` also flushes the batched shouts, so the reply cannot overtake them.
-            if value and self._host.ask(partial(_may_get, peer, topic, value)):
+            if value is not None and self._host.ask(partial(_may_get, peer, topic, value)):
                 age = int((self._host.now() - value.published_at) * 1e6)
                 answer = Value(age, topic, value.frames) if token is None else Latest(token, topic, value.frames)
                 self._last_messages.count_receivers(topic, 1)

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 from functools import partial
 from itertools import chain, compress, groupby
-from operator import attrgetter
+from operator import attrgetter, itemgetter
 from typing import Any, Final
 
 from zyre import large_content
@@ -34,6 +34,8 @@ __all__ = ["Router", "router_of"]
 
 _CONTENT: Final = attrgetter("content")
 _FRAMES: Final = attrgetter("frames")
+_FIRST: Final = itemgetter(0)
+_START: Final = itemgetter(slice(len(MAGIC)))
 _SENDER: Final = attrgetter("peer")
 _TOPIC: Final = attrgetter("group")
 #: If a program has joined a group and also subscribes to it, the shouts are events as well. As long as the program has
@@ -135,7 +137,7 @@ class Router:
         routes = {topic: self.routes[topic] for topic in topics}
         contents = _contents_of(shouts)
         are_events = not all(routes.values()) or any(map(self._host.driver.has_program_joined, topics))
-        if are_events or any(map(_is_request, contents)):
+        if are_events or _has_request(contents):
             return [event for _, run in groupby(shouts, _TOPIC) for event in self._route(list(run))]
         wanted: dict[Reader, set[str]] = defaultdict(set)
         for topic, readers in routes.items():
@@ -166,7 +168,7 @@ class Router:
         if not readers and not routes.was_subscribed(first.group):
             return shouts
         contents = _contents_of(shouts)
-        if any(map(_is_request, contents)):  # requests to a group travel as shouts, but are not published values
+        if _has_request(contents):  # requests to a group travel as shouts, but are not published values
             if len(shouts) == 1:
                 return shouts
             return [event for shout in shouts for event in self._route([shout])]
@@ -288,8 +290,8 @@ def _contents_of(shouts: list[Shout]) -> list[large_content.Frames]:
     return list(map(_FRAMES if type(shouts[0]) is large_content.Shout else _CONTENT, shouts))
 
 
-def _is_request(frames: large_content.Frames) -> bool:
-    return bool(frames) and frames[0][: len(MAGIC)] == MAGIC
+def _has_request(contents: list[large_content.Frames]) -> bool:
+    return MAGIC in map(_START, map(_FIRST, filter(None, contents)))
 
 
 def router_of(node: ServiceNode) -> Router:

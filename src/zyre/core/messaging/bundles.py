@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from itertools import repeat, starmap
+from itertools import repeat
 from typing import Any
 
 from zyre import large_content
@@ -25,7 +25,7 @@ from zyre.core.part import Handler, Part, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
 from zyre.core.states import READY
-from zyre.events import Event, Shout, Whisper
+from zyre.events import Event, Shout, Whisper, new_shout, new_whisper
 from zyre.identity import PeerId
 from zyre.large_content import LARGE_FROM
 from zyre.payload import Join
@@ -193,12 +193,14 @@ class ReceivedBundle:
     sees them.
     """
 
-    __slots__ = ("bundle", "name", "peer")
+    __slots__ = ("_events", "bundle", "name", "peer")
 
     def __init__(self, peer: PeerId, name: str, bundle: Bundle) -> None:
         self.peer = peer
         self.name = name
         self.bundle = bundle
+        self._events: list[Event] | None = None
+        """Kept if a subscriber has needed them, because the node's own reader needs them next."""
 
     @property
     def messages(self) -> int:
@@ -225,27 +227,14 @@ class ReceivedBundle:
             # asks for, and the list would keep all these copies alive.
             left = repeat(self._large_events()[::-1], self.bundle.messages)
             return map(list.pop, left), left
-        events = iter(self._small_events())
+        events = iter(self._events or self._small_events())
         return events, events
 
     def _small_events(self) -> list[Event]:
-        """Create the events for all messages of the bundle.
-
-        For speed, this creates blank objects and fills in their fields. Calling ``new_whisper`` or ``new_shout`` for
-        each message would take 80 % longer.
-        """
-        peer, name, group = self.peer, self.name, self.bundle.group
-        blank, kind = (_BlankShout, Shout) if group else (_BlankWhisper, Whisper)
-        events: list[Any] = list(starmap(blank, repeat((), self.bundle.messages)))
+        peer, name, group = repeat(self.peer), repeat(self.name), self.bundle.group
         if group:
-            for event in events:
-                event.group = group
-        for event, content in zip(events, self.bundle.contents(), strict=True):
-            event.peer = peer
-            event.name = name
-            event.content = content
-            event.__class__ = kind
-        return events
+            return list(map(new_shout, peer, name, repeat(group), self.bundle.contents()))
+        return list(map(new_whisper, peer, name, self.bundle.contents()))
 
     def _large_events(self) -> list[Event]:
         """Create the events of a bundle that has large messages, which refer to the receive buffer through memoryviews.
@@ -266,6 +255,12 @@ class ReceivedBundle:
             events.append(event)
         return events
 
+    def all_events(self) -> list[Event]:
+        if self.bundle.has_views:
+            return self._large_events()
+        self._events = self._events or self._small_events()
+        return self._events
+
     def __iter__(self) -> Iterator[Event]:
         """Iterate over the events in one thread. They are created only when the first one is needed."""
         yield from self.open()[0]
@@ -281,7 +276,6 @@ def _blank_of(kind: type) -> type:
     return type(f"Blank{kind.__name__}", (kind,), {"__slots__": (), **plain})
 
 
-_BlankWhisper, _BlankShout = _blank_of(Whisper), _blank_of(Shout)
 _BlankLargeWhisper, _BlankLargeShout = map(_blank_of, large_content.LARGE)
 
 
@@ -290,7 +284,7 @@ def expand(items: Iterable[Any]) -> list[Event]:
     events: list[Event] = []
     for item in items:
         if type(item) is ReceivedBundle:
-            events.extend(item.open()[0])
+            events += item.all_events()
         else:
             events.append(item)
     return events

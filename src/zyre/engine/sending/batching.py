@@ -211,7 +211,8 @@ class GroupBatch(PeerBatch):
         """
 
     def take_for(self, group: str, content: Content) -> int | None:
-        return None
+        """Like ``take``, but returns the number of receivers, or None."""
+        return self.members if group == self.group and self.take(content) else None
 
     def flush(self, driver: Driver) -> bool:
         """Send the messages in this batch. Returns False if some are left because a member's send queue is full."""
