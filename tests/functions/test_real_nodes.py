@@ -147,3 +147,24 @@ def test_generators_stream_to_tasks(loop):
                 await loop.pause(0.01)
 
     loop.run(main)
+
+
+@pytest.mark.parametrize("count", [5, 100, 5000])
+def test_the_items_of_a_fast_generator_arrive_before_it_blocks_or_raises(count):
+    has_read = threading.Event()
+    items = [number if number % 1000 != 50 else "x" * 10_000 for number in range(count)]
+
+    def burst():
+        yield from items
+        assert has_read.wait(PATIENCE)
+        yield from items
+        raise ValueError("empty")
+
+    with meeting("bench", "desk") as (bench, desk):
+        bench.function(burst)
+        stream = desk.remote("burst", timeout=PATIENCE)()
+        assert [next(stream) for _ in items] == items
+        has_read.set()
+        assert [next(stream) for _ in items] == items
+        with pytest.raises(zyre.ServiceError, match="empty"):
+            next(stream)

@@ -153,17 +153,23 @@ class IncomingStream:
             )
         elif isinstance(message, End):
             self.end(None)
-        elif self._received_items >= self.credit.items or self._received_bytes >= self.credit.size_bytes:
+        elif not self._has_credit_for(content):
             self._fail(_TOO_MANY)
         else:
             self._add(content)
 
+    def _has_credit_for(self, content: tuple[bytes, ...]) -> bool:
+        """Whether the provider was below its credit before the last of these items."""
+        earlier = content[:-1]
+        size_bytes = self._received_bytes + sum(map(len, earlier))
+        return self._received_items + len(earlier) < self.credit.items and size_bytes < self.credit.size_bytes
+
     def _add(self, content: tuple[bytes, ...]) -> None:
         with self._lock:
             if not self.has_ended:
-                self._received_items += 1
+                self._received_items += len(content) or 1
                 self._received_bytes += sum(map(len, content))
-                self._items.append(content)
+                self._items.extend(zip(content) if content else [()])
                 self._wake()
 
     def _fail(self, why: str) -> None:

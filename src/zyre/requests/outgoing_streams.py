@@ -3,6 +3,9 @@
 The generator runs in the thread or task of its request, from its start to its ``finally``. That thread does not count
 against ``Limits.service_threads``, so that open streams do not block other calls.
 
+If a generator is fast, its small items share messages. The generator may block at any time, so a second thread sends
+what has been collected every millisecond.
+
 A stream *in lockstep* counts against ``at_once`` only while its generator computes an item or closes. It also confirms
 a cancellation, once the generator's ``finally`` has run.
 """
@@ -24,7 +27,7 @@ from zyre.requests.nested_requests import current_call
 from zyre.requests.values import RunStep
 from zyre.requests.wire import Credit, End, Item, encode_end, encode_fault, encode_item, encode_stream
 from zyre.support.event_loop import checkpoint
-from zyre.waiting.parkers import Interruption, NewParker, in_thread, run
+from zyre.waiting.parkers import Interruption, NewParker, blocking, in_thread, run
 from zyre.waiting.waits import TURN, new_async_parker
 
 if TYPE_CHECKING:
@@ -38,6 +41,13 @@ _Encode: TypeAlias = Callable[[Any], tuple[bytes, ...]]
 #: Maximum seconds to wait before an item is retried when the caller's queue is full. A cancellation is noticed only
 #: between retries, so this also limits its delay.
 _RETRY_INTERVAL: Final = 0.1
+#: An item is collected if it follows the previous one within this many seconds, and has at most this many bytes.
+_MAX_GAP_SECONDS, _MAX_COLLECTED_BYTES = 0.0001, 4096
+#: Collecting starts a thread, so it begins only after this many such items in a row.
+_ITEMS_TO_COLLECT: Final = 8
+_FLUSH_INTERVAL: Final = 0.001
+#: Maximum number of items in one message.
+_MAX_COLLECTED_ITEMS: Final = 128
 _NO_MORE: Final = object()
 
 
@@ -62,12 +72,13 @@ def send_items(
 
 
 async def _send_all(stream: OutgoingStream, next_item: Callable[[], object], encode: _Encode) -> None:
-    while await stream.wait_for_credit():
+    while stream.may_go_on or await stream.wait_for_credit():
         item = next_item()
         if item is _NO_MORE:
             stream.on_exhausted()
             return
-        await stream.send(encode(item))
+        if not stream.collect(frames := encode(item)):
+            await stream.send(frames)
 
 
 async def send_items_in_task(
@@ -94,7 +105,7 @@ async def send_items_in_task(
 
         runner.lift_time_limit(job)
         job.cancel = partial(runner.call_soon, cancel)
-        while await stream.wait_for_credit():
+        while stream.may_go_on or await stream.wait_for_credit():
             is_in_generator = True
             try:
                 item = await anext(items, _NO_MORE)
@@ -103,7 +114,8 @@ async def send_items_in_task(
             if item is _NO_MORE:
                 stream.on_exhausted()
                 return
-            await stream.send(encode(item))
+            if not stream.collect(frames := encode(item)):
+                await stream.send(frames)
             if stream.sent_items % TURN == 1:
                 # Yield to the event loop now and then, because the generator may never await anything.
                 await checkpoint()
@@ -145,6 +157,14 @@ class OutgoingStream:
         self._why_aborted = ""
         self._in_lockstep = in_lockstep
         self._is_resting = False
+        self._collects = not (in_lockstep or self.peer == calls.identity or calls.streams.is_best_effort(self.peer))
+        self._item_at = float("-inf")
+        self._unsent: list[bytes] = []
+        """The last items, which are counted in ``sent_items`` already."""
+        self._first_unsent = 0
+        self._posting = threading.Lock()
+        self._has_flusher = False
+        self._quick_items = 0
         job.stream = self
         job.request._deadline = float("inf")
         calls.count_wait(job, +1)
@@ -189,6 +209,13 @@ class OutgoingStream:
 
     # -- called by the thread or task of the request ---------------------------------------------------------------
 
+    @property
+    def may_go_on(self) -> bool:
+        """Whether ``wait_for_credit`` would return True at once."""
+        credit = self._credit
+        has_credit = self.sent_items < credit.items and self._sent_bytes < credit.size_bytes
+        return has_credit and self._collects and self._job.is_wanted()
+
     def _must_wait(self) -> bool:
         has_credit = self.sent_items < self._credit.items and self._sent_bytes < self._credit.size_bytes
         return not has_credit and self._job.is_wanted()
@@ -196,6 +223,8 @@ class OutgoingStream:
     async def wait_for_credit(self) -> bool:
         """Wait until the caller has granted credit for another item. Returns False if the stream is cancelled."""
         self._rest()
+        if self._must_wait():
+            await self._flush(self._new_parker)
         while self._must_wait():
             parker = self._new_parker()
             with self._lock:
@@ -217,23 +246,67 @@ class OutgoingStream:
             self._is_resting = True
             self._calls.rest(self._job)
 
+    def collect(self, frames: tuple[bytes, ...]) -> bool:
+        """Accept an item for a later message, if the generator is fast. Otherwise return False."""
+        before, self._item_at = self._item_at, self._calls.host.now()
+        self._quick_items = self._quick_items + 1 if self._item_at <= before + _MAX_GAP_SECONDS else 0
+        if not self._collects or self._quick_items < _ITEMS_TO_COLLECT:
+            return False
+        if len(frames[0]) > _MAX_COLLECTED_BYTES or len(self._unsent) >= _MAX_COLLECTED_ITEMS - 1:
+            return False
+        self._add(frames[0])
+        if not self._has_flusher:
+            self._has_flusher = True
+            if not self._calls.host.spawn(self._flush_regularly):  # the interpreter is ending
+                self._collects = False
+        return True
+
+    def _add(self, frame: bytes) -> None:
+        self._unsent.append(frame)
+        self.sent_items += 1
+        self._sent_bytes += len(frame)
+
     async def send(self, frames: tuple[bytes, ...]) -> None:
-        """Send an item, and wait while the queue to the caller is full. Credit limits each stream, but many streams
-        together can still fill that queue."""
+        """Send an item after the collected ones, and wait while the queue to the caller is full. Credit limits each
+        stream, but many streams together can still fill that queue."""
         self._rest()
-        content = (encode_item(Item(self.id, self.sent_items)), *frames)
+        if len(frames[0]) > _MAX_COLLECTED_BYTES:  # the caller may refuse it, and must get the earlier items even then
+            await self._flush(self._new_parker)
+        self._add(frames[0])
+        await self._flush(self._new_parker)
+        self._item_at = self._calls.host.now()
+
+    async def _flush(self, new_parker: NewParker) -> None:
         parker = None
-        while self._job.is_wanted() and self._is_blocked(content):
+        while self._job.is_wanted() and not self._post_unsent():
             if parker is None:
                 # Register for a wake-up, and then retry before waiting. The queue may have drained just before the
                 # registration, and no wake-up would come for that.
-                parker = self._new_parker()
+                parker = new_parker()
                 self._calls.host.sending.on_capacity(parker.wake)
             else:
                 await parker.park(_RETRY_INTERVAL)
                 parker = None
-        self.sent_items += 1
-        self._sent_bytes += sum(map(len, frames))
+
+    def _flush_regularly(self) -> None:
+        new_parker, first = blocking(self._calls.host), -1
+        while first < self.sent_items and self._job.is_wanted():
+            first = self._first_unsent
+            run(new_parker().park(_FLUSH_INTERVAL))
+            if self._first_unsent == first:  # otherwise the generator has just sent a full message itself
+                run(self._flush(new_parker))
+        self._has_flusher = False  # before the last flush, so that a later item starts a new thread
+        run(self._flush(new_parker))
+
+    def _post_unsent(self) -> bool:
+        """Returns False if the queue to the caller is full. Any thread may call this."""
+        with self._posting:
+            frames = self._unsent[:]
+            if frames and self._is_blocked((encode_item(Item(self.id, self._first_unsent)), *frames)):
+                return False
+            del self._unsent[: len(frames)]
+            self._first_unsent += len(frames)
+        return True
 
     def _is_blocked(self, content: tuple[bytes, ...]) -> bool:
         try:
@@ -254,7 +327,8 @@ class OutgoingStream:
         ``failure`` is the encoded FAULT if the generator has raised an exception."""
         content = failure or self._last_message()
         is_needed = self._job.is_wanted() or self._why_aborted or self._in_lockstep
-        if not (is_needed and self._is_blocked(content) and self._calls.host.spawn(partial(self._end_later, content))):
+        is_blocked = is_needed and (not self._post_unsent() or self._is_blocked(content))
+        if not (is_blocked and self._calls.host.spawn(partial(self._end_later, content))):
             self._forget()
 
     def _last_message(self) -> tuple[bytes, ...]:
@@ -263,7 +337,11 @@ class OutgoingStream:
         return (encode_fault(broken(self.id, self._why_aborted or "the task of the generator was cancelled")),)
 
     def _end_later(self, content: tuple[bytes, ...]) -> None:
+        with self._posting:
+            frames, self._unsent = self._unsent, []
         with suppress(ZyreError):  # the node has stopped
+            if frames:
+                self._calls.streams.post(self.peer, (encode_item(Item(self.id, self._first_unsent)), *frames), self)
             self._calls.streams.post(self.peer, content, self)
         self._forget()
 

@@ -127,7 +127,7 @@ class Credit(NamedTuple):
 
 
 class Item(NamedTuple):
-    """An item of a stream, numbered from 0. Its content is in the frames that follow."""
+    """Consecutive items of a stream, one in each following frame. ``number`` is that of the first, from 0."""
 
     id: int
     number: int
