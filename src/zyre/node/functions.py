@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
-from typing import TYPE_CHECKING, Any, Literal, Never, TypedDict, Unpack, cast, overload
+from typing import TYPE_CHECKING, Any, Final, Literal, Never, TypedDict, Unpack, cast, overload
 
 from zyre.core.host import is_name
 from zyre.errors import InvalidType, UsageError, require_function
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from zyre.functions.calling import Remote
     from zyre.functions.offering import Offered, Offers
     from zyre.functions.own_exceptions import ExceptionClasses
+    from zyre.functions.providers import Wanted
     from zyre.functions.results import Results
     from zyre.node.base import BaseNode
     from zyre.node.calling import AsyncCaller
@@ -36,6 +37,10 @@ if TYPE_CHECKING:
 
 
 __all__ = ["AsyncFunctions", "Functions"]
+
+#: The checked names that ``call`` was given. Checking a name again would take a tenth of the caller's time.
+_called: Final[dict[str, Wanted]] = {}
+_MAX_CALLED_NAMES: Final = 1000
 
 
 class _OfferingObjects:
@@ -234,6 +239,17 @@ class _Offering(_OfferingObjects):
             return Proxy(function, name, names, new_remote, isinstance(self, AsyncFunctions))
         return new_remote(parameters)
 
+    def _remote_for_call(self, function: Callable[..., object] | str) -> Any:
+        # The result itself is not cached, because it refers to the node, which would then never be freed.
+        if type(function) is str and (wanted := _called.get(function)) is not None:
+            return self._new_remote(self, wanted)
+        if isinstance(function, type):
+            raise InvalidType(f"node.call takes no class: get a proxy with node.remote({function.__name__})")
+        remote = self._remote(function)
+        if type(function) is str and len(_called) < _MAX_CALLED_NAMES:
+            _called[function] = remote._wanted
+        return remote
+
     def _new_remote(self, *arguments: Any) -> Remote:
         raise NotImplementedError
 
@@ -245,12 +261,6 @@ def _name_of(function: Callable[..., object], name: str | None) -> str:
     if own_name == "<lambda>":
         raise InvalidType(f"{function!r} has no name: add name=")
     return own_name
-
-
-def _callable(function: Callable[..., object] | str) -> Callable[..., object] | str:
-    if isinstance(function, type):
-        raise InvalidType(f"node.call takes no class: get a proxy with node.remote({function.__name__})")
-    return function
 
 
 class Functions(_Offering):
@@ -278,7 +288,7 @@ class Functions(_Offering):
             InvalidName, InvalidPayload: if the name is not valid, or an argument cannot be sent.
             NodeNotStarted, NodeStopped: if this node is not running.
         """
-        return self._remote(_callable(function))(*args, **kwargs)
+        return self._remote_for_call(function)(*args, **kwargs)
 
     @overload
     def remote[T](  # type: ignore[overload-overlap]  # a class is callable, too
@@ -380,7 +390,7 @@ class AsyncFunctions(_Offering):
 
         If the task is cancelled, the provider is told to stop.
         """
-        return cast("AsyncCall", self._remote(_callable(function))(*args, **kwargs))
+        return cast("AsyncCall", self._remote_for_call(function)(*args, **kwargs))
 
     @overload
     def remote[T](  # type: ignore[overload-overlap]  # a class is callable, too
