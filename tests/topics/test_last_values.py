@@ -77,6 +77,13 @@ def test_each_of_many_paused_subscribers_is_told(lan, sensor):
     assert [losses_of(one) for one in displays] == [[("sensor", None)]] * 20
 
 
+def test_a_publisher_that_has_retained_its_value_is_not_told_to_retain_it(lan, sensor, caplog):
+    sensor.publish("level", 1, retain=True)
+    lan.run_for(10)
+    sensor.stop()
+    assert "no other node had subscribed" not in caplog.text
+
+
 def test_a_publisher_is_not_told_that_its_absent_subscriber_never_subscribed(lan, sensor, caplog):
     end_during_pause(lan, sensor, Subscriber(lan, "display").node, "t")
     assert "no other node had subscribed" not in caplog.text

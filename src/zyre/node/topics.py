@@ -63,7 +63,8 @@ class Topics(_Publishing):
         """
         if unknown:
             refuse_keywords("send", self.publish, unknown)
-        return (self._publisher or self._load_publisher()).publish(self, topic, value, retain, mode)
+        node: Any = self
+        return (self._publisher or self._load_publisher()).publish(node.shout, topic, value, retain, mode)
 
     @overload
     def subscribe[T](
@@ -127,7 +128,8 @@ class AsyncTopics(_Publishing):
         """
         if unknown:
             refuse_keywords("send", self.publish, unknown)
-        return await (self._publisher or self._load_publisher()).publish_in_task(self, topic, value, retain, mode)
+        node: Any = self
+        return await (self._publisher or self._load_publisher()).publish_in_task(node.shout, topic, value, retain, mode)
 
     @overload
     def subscribe[T](

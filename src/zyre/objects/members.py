@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-from annotationlib import Format, get_annotations
 from collections.abc import Callable, Collection
 from functools import cached_property, wraps
 from types import ClassMethodDescriptorType, MethodType
@@ -67,9 +66,6 @@ def why_no_member(kind: type, name: str, members: Collection[str]) -> str:
 
 
 def _declares(kind: type, name: str) -> bool:
-    """Whether a class assigns or annotates an attribute."""
-    return not name.startswith("_") and any(
-        name
-        in (*vars(base), *vars(base).get("__static_attributes__", ()), *get_annotations(base, format=Format.STRING))
-        for base in kind.__mro__
-    )
+    """Whether a class has a public field or attribute of this name, or assigns one to its instances."""
+    assigned = (one for base in kind.__mro__ for one in vars(base).get("__static_attributes__", ()))
+    return not name.startswith("_") and name in (*dir(kind), *getattr(kind, "__dataclass_fields__", ()), *assigned)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import logging
-from typing import Any, Final
+from collections.abc import Awaitable, Callable
+from typing import Final
 
 from zyre.conversion import to_frames
 from zyre.core.host import Lifecycle, why_not
@@ -16,6 +17,9 @@ from zyre.waiting.receipts import Receipts, taken_by
 from zyre.waiting.waits import TURN, checkpoint, new_async_parker
 
 __all__ = ["Publisher"]
+
+type _Shout = Callable[..., Receipts]
+type _AsyncShout = Callable[..., Awaitable[Receipts]]
 
 #: Cached for speed: looking up a member of an Enum would take measurable time for every message.
 _RUNNING: Final = Lifecycle.RUNNING
@@ -32,8 +36,8 @@ _log = logging.getLogger("zyre")
 
 
 class Publisher:
-    """Implements ``publish``. The node is passed to each call instead of being stored, because that would prevent
-    its garbage collection.
+    """Implements ``publish``. The node's ``shout`` method is passed to each call instead of being stored, because a
+    stored method would prevent garbage collection of the node.
 
     Threads and tasks each have their own method. A shared coroutine would slow down every value that a thread
     publishes.
@@ -53,62 +57,66 @@ class Publisher:
         self._router.runtime.last_messages.retained_topics = self._latest
         self._has_warned = False
         self._turns = 0
+        self._is_early = True
+        """Whether the node may still hold back values until it has discovered its peers."""
 
-    def publish(self, node: Any, topic: str, value: object, retain: bool, mode: str | None) -> Receipts:
+    def publish(self, shout: _Shout, topic: str, value: object, retain: bool, mode: str | None) -> Receipts:
         if mode is not None or type(retain) is not bool or type(topic) is not str or topic not in self._lossless:
             self._check(topic, retain, mode)
         frames, router = to_frames(value), self._router
-        if mode is None and (sent := self._append(node, topic, frames, retain)) is not None:
+        if mode is None and (sent := self._append(topic, frames, retain)) is not None:
             return sent
-        self._require_running()
+        self._before_shout()
         while router.routes.by_pattern and router.has_full_reader(topic):
             self._host.new_parker().park(_POLL_INTERVAL)
         if not retain:
             if topic in self._latest:
                 self._latest.discard(topic)
-            receipts: Receipts = node.shout(topic, *frames, mode=mode)
+            receipts = shout(topic, *frames, mode=mode)
             if router.routes.by_pattern:
                 router.deliver_own(topic, frames)
             return receipts
         sent = None
         router.retained.begin(topic)
         try:
-            sent = node.shout(topic, *frames, mode=mode)
+            sent = shout(topic, *frames, mode=mode)
             return sent
         finally:
             router.end_retaining(topic, frames, was_sent=sent is not None)
 
-    async def publish_in_task(self, node: Any, topic: str, value: object, retain: bool, mode: str | None) -> Receipts:
+    async def publish_in_task(
+        self, shout: _AsyncShout, topic: str, value: object, retain: bool, mode: str | None
+    ) -> Receipts:
         if mode is not None or type(retain) is not bool or type(topic) is not str or topic not in self._lossless:
             self._check(topic, retain, mode)
         frames, router = to_frames(value), self._router
         self._turns += 1
         if self._turns % TURN == 0:
             await checkpoint()
-        if mode is None and (sent := self._append(node, topic, frames, retain)) is not None:
+        if mode is None and (sent := self._append(topic, frames, retain)) is not None:
             return sent
-        self._require_running()
+        self._before_shout()
         while router.routes.by_pattern and router.has_full_reader(topic):
             await new_async_parker().park(_POLL_INTERVAL)
         if not retain:
             if topic in self._latest:
                 self._latest.discard(topic)
-            receipts: Receipts = await node.shout(topic, *frames, mode=mode)
+            receipts = await shout(topic, *frames, mode=mode)
             if router.routes.by_pattern:
                 router.deliver_own(topic, frames)
             return receipts
         sent = None
         router.retained.begin(topic)
         try:
-            sent = await node.shout(topic, *frames, mode=mode)
+            sent = await shout(topic, *frames, mode=mode)
             return sent
         finally:
             router.end_retaining(topic, frames, was_sent=sent is not None)
 
-    def _append(self, node: Any, topic: str, frames: tuple[bytes, ...], retain: bool) -> Receipts | None:
+    def _append(self, topic: str, frames: tuple[bytes, ...], retain: bool) -> Receipts | None:
         """In a flood, add a value to the open batch, as ``shout`` would. Returns None if it needs more than that."""
         batch = self._batches.get(topic) or self._batches.get("")
-        if batch is None or batch.care is not LOSSLESS or node._is_early or topic not in self._lossless:
+        if batch is None or batch.care is not LOSSLESS or self._is_early or topic not in self._lossless:
             return None
         if self._routes.by_pattern and self._routes[topic]:
             return None
@@ -122,6 +130,11 @@ class Publisher:
                 return None
             self._retained.keep(topic, frames)
         return taken_by(members)
+
+    def _before_shout(self) -> None:
+        self._require_running()
+        if self._is_early:
+            self._is_early = self._router.runtime.last_messages.first_messages() is not None
 
     def _require_running(self) -> None:
         if self._host.lifecycle is not _RUNNING:
