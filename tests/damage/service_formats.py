@@ -208,7 +208,7 @@ FORMATS = [
     Log(write_log, read_log, ("*/*/limits", "*/*/lived", "*/*/lock"), lambda damage: 0, part="side files"),
     Log(write_log, read_position, ("*/*/*.place",), may_refuse=True, part="reader"),
     Log(partial(agreed_log, added=TEXTS), agreed_log, ("*/*/*.agreed",), touched(60), part="agreed"),
-    Format("replica", partial(replica, added=TEXTS), replica, ("*/*/*.agreed",)),
+    Format("replica", partial(replica, added=TEXTS), replica, ("*/*/*.agreed",), may_refuse=True),
     SharedFolder(write_index, read_index, ("index", "closed"), touched(200)),
     SharedFolder(write_disks, read_disks, ("elsewhere",), part="disks"),
     Format("states of devices", partial(states_of_devices, groups=TEXTS), states_of_devices, ("groups",), touched(40)),

@@ -90,17 +90,19 @@ def test_a_changed_class_does_not_repeat_the_calls_of_an_orderly_run(start):
         shop.restock("pie")
 
 
-def test_a_sole_voter_with_a_damaged_end_of_its_log_gives_no_number_twice(start, tmp_path):
+@pytest.mark.parametrize("share", [0, 0.3])
+def test_a_sole_voter_with_a_damaged_end_of_its_log_gives_no_number_twice(start, tmp_path, share):
     with start("ada") as node:
         shop = shop_on(node)
         shop.restock("pie", 100)
         assert [shop.order("pie", 1) for _ in range(50)][-1] == 50
     [file] = tmp_path.glob("ada.eventlogs/*/*.agreed")
-    file.write_bytes(file.read_bytes()[: file.stat().st_size // 3])
+    file.write_bytes(file.read_bytes()[: int(share * file.stat().st_size)])
     for _ in range(2):
         with start("ada") as node, pytest.raises(zyre.StoreError, match=r"calls may be lost.*recover=True"):
             shop_on(node)
-    assert 0 < start("ada").replica("SHOP", Shop, size=1, recover=True).remote(timeout=PATIENCE).last < 50
+    last = start("ada").replica("SHOP", Shop, size=1, recover=True).remote(timeout=PATIENCE).last
+    assert (last > 0, last < 50) == (share > 0, True)
 
 
 def test_an_async_node_awaits_calls_and_reads(tmp_path):

@@ -145,7 +145,7 @@ class EventLogs:
             disk = AgreedDisk(folder, group, partial(self._on_written, group), clock, self._bell.ring, threads)
         keep = limits.complete(None if disk is None else disk.folder)
         self._join(group)
-        memory = Memory() if disk is None else disk.restore(keep.age, salvages)
+        memory = Memory() if disk is None else disk.restore(keep.age, salvages, votes)
         with self._host.opening_turn(), self._runner.use() as machine:
             now = self._host.unadjusted_time()
             replica = AgreedReplica(

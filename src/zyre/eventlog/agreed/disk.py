@@ -27,7 +27,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from zyre.errors import DecodeError
+from zyre.errors import DecodeError, StoreError
 from zyre.eventlog.agreed.archive import Location
 from zyre.eventlog.agreed.consensus import Entry
 from zyre.eventlog.agreed.journal import Memory, entries_in, is_about_membership
@@ -65,6 +65,11 @@ class _Job(NamedTuple):
     """Entries up to this index are not needed any more, so files that have only such entries can be deleted."""
 
 
+def _lost_calls(damaged: Path, error: DecodeError) -> StoreError:
+    remedy = "Restore the folder from a backup, or start once with node.replica(..., recover=True)"
+    return damage_error(damaged, error.why, loss="confirmed calls may be lost", remedy=remedy)
+
+
 class AgreedDisk(LogFiles):
     """The files of one agreed log, and the thread that writes them. Each ``write`` has a ``count``, with which the
     thread calls ``on_written`` once the records are synced. ``on_failed`` is called after a failed
@@ -99,14 +104,17 @@ class AgreedDisk(LogFiles):
 
     # -- reading at the start ----------------------------------------------------------------------------------------
 
-    def restore(self, age: float = float("inf"), salvages: bool = True) -> Memory:
-        """Read what earlier runs have written. ``age`` is the number of seconds for which entries are kept. Raises
-        StoreError. If the files of a sole voter are damaged, it continues with the intact entries. Unless ``salvages``,
-        that raises StoreError, too."""
-        self._open(lambda: self._read_files(age, salvages))
+    def restore(self, age: float = float("inf"), salvages: bool = True, votes: int = 0) -> Memory:
+        """Read what earlier runs have written. ``age`` is the number of seconds for which entries are kept, and
+        ``votes`` the number of voters that the program has asked for. Raises StoreError.
+
+        If the files of a sole voter are damaged, it continues with the intact entries. Unless ``salvages``, that raises
+        StoreError, too.
+        """
+        self._open(lambda: self._read_files(age, salvages, votes))
         return self.memory
 
-    def _read_files(self, age: float, salvages: bool) -> None:
+    def _read_files(self, age: float, salvages: bool, votes: int) -> None:
         paths = self._earlier_files(age)
         self.memory = Memory(age)
         files = []
@@ -117,6 +125,8 @@ class AgreedDisk(LogFiles):
             self.memory.saved()
             self._files = files
         except DecodeError as error:
+            if votes == 1 and not salvages:  # even if the files no longer say who votes
+                raise _lost_calls(path, error) from None
             if not self._rescue(paths, path, error, age, salvages):
                 self._set_aside(paths, path, error)
         if self.memory.commits:
@@ -191,8 +201,7 @@ class AgreedDisk(LogFiles):
         if not memory.is_only_voter:
             return False
         if not salvages:
-            remedy = "Restore the folder from a backup, or start once with node.replica(..., recover=True)"
-            raise damage_error(damaged, error.why, loss="confirmed calls may be lost", remedy=remedy)
+            raise _lost_calls(damaged, error)
         lost = memory.fill()
         self.memory = memory
         self._files = [LogFile(path, is_damaged=True) for path in paths]
