@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterator
 from datetime import UTC, date, datetime, time
 from enum import Enum, Flag
 from itertools import count
-from keyword import iskeyword
 from math import isfinite
 from operator import countOf
 from typing import Annotated, Any, Final, Literal, NewType, TypeAliasType, Union
@@ -165,7 +164,7 @@ class _Source:
             yield f"if not {value}.__pydantic_fields_set__ >= {self.name(set(types))}: return"
             yield f"{(holder := self._new_name())} = {value}.__dict__"
         for field in fields:
-            if not field.name.isidentifier() or iskeyword(field.name):
+            if not field.name.isidentifier():
                 raise TypeError(f"{field.name!r} cannot be written as an attribute")
             part = self._new_name()
             yield f"{part} = {holder}[{field.name!r}]" if is_model(kind) else f"{part} = {value}.{field.name}"
