@@ -258,6 +258,8 @@ def test_a_dataclass_in_a_copy_refuses_changes_and_serves_as_an_ordinary_one(slo
     with pytest.raises(zyre.InvalidType, match="only the methods"):
         read.done = True
     assert (read, value, repr(read), to_frames(read, annotation=task)) == (value, read, repr(value), to_frames(value))
+    assert to_frames([read, {"last": read}]) == to_frames([value, {"last": value}])
+    assert to_frames(read) == to_frames(value)
     for own in copy.copy(read), copy.deepcopy(read), replace(read):
         own.done = True
         assert (type(own), own.tags, read) == (task, ["home"], value)

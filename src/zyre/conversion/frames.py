@@ -32,7 +32,7 @@ __all__ = ["from_frames", "parse_all", "read_plain", "to_frames"]
 #: Each mark has a tab; see ``marks``. Searching a frame for this one byte is several times faster than searching for
 #: the whole mark.
 _TAB: Final = ord("\t")
-
+#: An untyped collection with more parts of different types is left to the survey.
 _FEW_PARTS: Final = 16
 
 _is_record: Final = cached_by_type(is_record)

@@ -42,6 +42,13 @@ _Set: Final = _read_only(
 
 
 @cached_by_type
+def _may_derive_from(kind: type) -> bool:
+    """Whether this is a dataclass whose own code would not notice a subclass."""
+    own_bases = (base for base in kind.__mro__ if base.__module__ not in ("builtins", "typing"))
+    return is_dataclass(kind) and not any("__init_subclass__" in vars(base) for base in own_bases)
+
+
+@cached_by_type
 def _read_only_dataclass(kind: Any) -> type:
     """Its instances name ``kind`` as their ``__class__``, because ``==`` of a dataclass compares the classes."""
 
@@ -84,7 +91,7 @@ class Copier:
         record = copy.copy(value)
         for field in fields_of(kind):
             object.__setattr__(record, field.name, self.copy(getattr(value, field.name)))
-        if not is_dataclass(kind):
+        if not _may_derive_from(kind):
             self.is_read_only = False
         elif not kind.__dataclass_params__.frozen:  # type: ignore[attr-defined]
             object.__setattr__(record, "__class__", _read_only_dataclass(kind))
