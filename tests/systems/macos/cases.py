@@ -199,7 +199,7 @@ def test_a_private_page_keeps_its_group_in_a_network_that_renames_the_computer(m
     with meeting("ann") as node:
         for name in ("anns-mac.local", "dhcp-17.example.org"):
             monkeypatch.setattr(socket, "gethostname", lambda name=name: name)
-            page = Page("inbox", tmp_path, SimpleNamespace(node=node, data=tmp_path, rules=None))
+            page = Page("inbox", tmp_path, SimpleNamespace(node=node, data=tmp_path, rules=None, former_data=None))
             page.keep_private()
             groups.add(page.group)
     assert len(groups) == 1
@@ -210,7 +210,7 @@ def test_a_private_page_opens_the_state_that_was_stored_under_the_host_name(monk
         return f"{group} " + hashlib.blake2b(f"{socket.gethostname()} {folder!r}".encode(), digest_size=3).hexdigest()
 
     def private_state(node):
-        page = Page("inbox", tmp_path, SimpleNamespace(node=node, data=tmp_path, rules=None))
+        page = Page("inbox", tmp_path, SimpleNamespace(node=node, data=tmp_path, rules=None, former_data=None))
         page.keep_private()
         return page.state
 
