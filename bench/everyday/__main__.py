@@ -1,4 +1,4 @@
-"""Calls, messages, shared state and jobs between two computers, beside Pyro5, gRPC, zenoh, NATS and Redis.
+"""Topics, calls, shared data and jobs between two computers, beside Pyro5, gRPC, zenoh, NATS and Redis.
 
 The computers are two network namespaces, and a broker runs on the server's. The contestants take turns in each round.
 A rate counts until the other side has all items. The CPU time is that of server, client and broker together.
@@ -69,11 +69,14 @@ def _measure(hosts: tuple[Host, Host], case: str, name: str, variables: dict[str
             processes.append(stack.enter_context(running(*hosts[0].prefix, _program(broker), *_BROKER_OPTIONS[broker])))
             wait_until_listening(PORT, hosts[0].socket)
         command = sys.executable, "-m", "bench.everyday.cases", case, name
-        server = stack.enter_context(Child(*hosts[0].prefix, *command, "server", env=variables))
-        if not server.hear():
+        servers = [
+            stack.enter_context(Child(*hosts[0].prefix, *command, "server", env=variables | {"BENCH_NUMBER": str(one)}))
+            for one in range(CASES[case].servers)
+        ]
+        if not all(server.hear() for server in servers):
             return None
-        client = stack.enter_context(Child(*hosts[1].prefix, *command, "client", env=variables))
-        return _await_result((server, client), [*processes, server.pid, client.pid])
+        children = [*servers, stack.enter_context(Child(*hosts[1].prefix, *command, "client", env=variables))]
+        return _await_result(children, [*processes, *(child.pid for child in children)])
 
 
 def _await_result(children: Sequence[Child], processes: Sequence[int]) -> _Result | None:
@@ -81,22 +84,21 @@ def _await_result(children: Sequence[Child], processes: Sequence[int]) -> _Resul
         for child in children:
             assert child.stdout is not None
             selector.register(child.stdout, selectors.EVENT_READ)
-        cpu_before = 0.0
+        cpu_before, missing = 0.0, len(children) - 1  # the last of several servers counts
         # Without a buffer, which could hide the second line from the selector.
         while (ready := selector.select(_PATIENCE)) and (words := os.read(ready[0][0].fd, 4096).split()):
-            if b"begin" in words:
+            if b"begin" in words and not cpu_before:
                 cpu_before = _cpu_seconds(processes)
-            if b"end" in words:
+            if b"end" in words and not (missing := missing - 1):
                 count, seconds = map(float, words[-2:])
                 return _Result(count / seconds, (_cpu_seconds(processes) - cpu_before) / count)
     return None
 
 
 def _run_case(hosts: tuple[Host, Host], case: str, options: argparse.Namespace, variables: dict[str, str]) -> None:
-    about, goal, contestants, is_secured = CASES[case]
+    about, goal, contestants, servers, is_fresh = CASES[case]
     print(f"{case}: {about}", flush=True)
-    if is_secured:
-        variables = variables | {"ZYRE_SECRET": os.urandom(16).hex()}
+    variables = variables | {"BENCH_SERVERS": str(servers)}
     runs = {}
     for name, contestant in contestants.items():
         if missing := _lacks(contestant):
@@ -113,11 +115,12 @@ def _run_case(hosts: tuple[Host, Host], case: str, options: argparse.Namespace, 
             del results[label]
         else:
             rate, cpu = map(median, zip(*found, strict=True))
-            print(f"  {label:<11}{rate:>12,.0f}/s {cpu * 1e6:>8.1f} µs of CPU each")
+            figures = f"{1000 / rate:>11,.0f} ms" if is_fresh else f"{rate:>12,.0f}/s {cpu * 1e6:>8.1f} µs of CPU each"
+            print(f"  {label:<11}{figures}")
     others = [label for label in results if label not in ("zyre", _OTHER_VERSION)]
     if "zyre" in results and others:
         best = max(others, key=lambda label: median(result.rate for result in results[label]))
-        print(f"  {_ratio(results['zyre'], results[best])} times {best}; the goal is {goal:g}")
+        print(f"  {_ratio(results['zyre'], results[best])} times {best}; the goal is {goal:g}{' times 1.1' * is_fresh}")
     if {"zyre", _OTHER_VERSION} <= results.keys():
         print(f"  {_ratio(results['zyre'], results[_OTHER_VERSION])} times the {_OTHER_VERSION}")
 
@@ -132,7 +135,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("cases", nargs="*", metavar="CASE", help=f"by default all: {', '.join(CASES)}")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--size", type=int, default=100, help="bytes in a message")
+    parser.add_argument("--size", type=int, default=100, help="bytes in a shout or job")
     parser.add_argument("--scale", type=float, default=1.0, help="multiplies all counts and durations")
     parser.add_argument("--beside", metavar="SRC", help="also measure the version of zyre in this folder")
     parser.add_argument("--alone", action="store_true", help="leave out the other libraries")

@@ -9,14 +9,12 @@ import asyncio
 import sys
 from collections.abc import Callable, Coroutine
 from functools import partial
-from operator import attrgetter
 from typing import Final, NamedTuple
 
-from msgspec.json import Decoder, decode, encode
-
-import zyre
-from bench.everyday import rivals, with_zyre
-from bench.everyday.measuring import DATA, MESSAGES, READING, VALUES, Reading, ready, rest
+from bench.everyday import call_programs, fresh_programs, rivals, values, with_zyre
+from bench.everyday.call_programs import Calls
+from bench.everyday.measuring import TYPED_READING, Reading, ready, rest
+from bench.everyday.topic_programs import Flood
 
 
 class Contestant(NamedTuple):
@@ -31,108 +29,115 @@ class Contestant(NamedTuple):
 class Case(NamedTuple):
     about: str
     goal: float
-    """The wanted ratio between zyre and the best other contestant."""
+    """The wanted ratio between zyre and the best other contestant. For a fresh program, it is that to version 1.1."""
     contestants: dict[str, Contestant]
-    is_secured: bool = False
-    """Whether zyre's nodes have a secret. The other contestants stay unencrypted."""
-
-
-def _zenoh(total: int, write: Callable[[int], bytes], read: Callable[[bytes], object]) -> Contestant:
-    return Contestant(
-        partial(rivals.zenoh_subscribe, total, read), partial(rivals.zenoh_publish, total, write), "zenoh"
-    )
-
-
-def _shouts(total: int, value: object, read: Callable[[zyre.Shout], object], **options: str) -> Contestant:
-    return Contestant(partial(with_zyre.receive, total, read), partial(with_zyre.shout, total, value, **options))
+    servers: int = 1
+    is_fresh: bool = False
+    """Whether a new process is timed, and not the operations of a running one."""
 
 
 def _redis(server: Callable[[], object], client: Callable[[], object]) -> Contestant:
     return Contestant(server, client, "redis", "redis-server")
 
 
-def _in_tasks(tasks: int) -> dict[str, Contestant]:
+def _topics(flood: Flood, *, in_tasks: bool = False) -> dict[str, Contestant]:
+    in_threads = flood.zyre_subscribe, flood.zyre_publish
+    ours = (flood.zyre_subscribe_in_task, flood.zyre_publish_in_task) if in_tasks else in_threads
+    return {"zyre": Contestant(*ours), "zenoh": Contestant(flood.zenoh_subscribe, flood.zenoh_publish, "zenoh")}
+
+
+def _calls(calls: Calls) -> dict[str, Contestant]:
     return {
-        "zyre": Contestant(with_zyre.serve_requests_in_tasks, partial(with_zyre.request_in_tasks, tasks)),
-        "NATS": Contestant(rivals.nats_answer, partial(rivals.nats_request, tasks), "nats", "nats-server"),
+        "zyre": Contestant(calls.zyre_serve, calls.zyre_call),
+        "Pyro5": Contestant(calls.pyro_serve, calls.pyro_call, "Pyro5"),
+        "zenoh": Contestant(calls.zenoh_serve, calls.zenoh_call, "zenoh"),
+        "gRPC": Contestant(calls.grpc_serve, calls.grpc_call, "grpc"),
     }
 
 
-_CONTENT: Final = attrgetter("content")
-_ZENOH_BYTES: Final = _zenoh(MESSAGES, lambda number: DATA, len)
-_ZENOH_JSON: Final = _zenoh(VALUES, lambda number: encode(READING), decode)
-_ZENOH_DATACLASSES: Final = _zenoh(
-    VALUES, lambda number: encode(Reading("kitchen", number, 21.5, True)), Decoder(Reading).decode
+def _calls_in_tasks(calls: Calls) -> dict[str, Contestant]:
+    return {
+        "zyre": Contestant(calls.zyre_serve_in_tasks, calls.zyre_call_in_tasks),
+        "NATS": Contestant(calls.nats_serve, calls.nats_call, "nats", "nats-server"),
+    }
+
+
+def _shouts(server: Callable[[], object], client: Callable[[], object]) -> dict[str, Contestant]:
+    return {
+        "zyre": Contestant(server, client),
+        "zenoh": Contestant(rivals.zenoh_subscribe, rivals.zenoh_publish, "zenoh"),
+    }
+
+
+def _beside_redis(*programs: Callable[[], object]) -> dict[str, Contestant]:
+    """``programs`` are the server and the client of zyre, and then those of Redis."""
+    return {"zyre": Contestant(programs[0], programs[1]), "Redis": _redis(programs[2], programs[3])}
+
+
+def _fresh(arguments: tuple[str, ...]) -> Callable[[], object]:
+    return partial(fresh_programs.run_fresh, *arguments)
+
+
+_SUM: Final = Calls(values.sum_of_two)
+_FRESH_PYRO: Final = Contestant(
+    partial(call_programs.pyro_serve, work=lambda _, x, y: x + y), _fresh(fresh_programs.PYRO_CALL), "Pyro5"
 )
-_BYTES: Final = {"zyre": _shouts(MESSAGES, DATA, _CONTENT), "zenoh": _ZENOH_BYTES}
-_REQUEST: Final = Contestant(with_zyre.serve_requests, with_zyre.request)
-_FUNCTION: Final = Contestant(with_zyre.serve_function, with_zyre.call)
-_PYRO_ECHO: Final = Contestant(rivals.pyro_serve, partial(rivals.pyro_call, "echo", DATA), "Pyro5")
 
 CASES: Final = {
-    "function": Case(
-        "typed calls, one at a time",
-        1.5,
+    "float": Case("a float, to a loop", 1.5, _topics(Flood(values.number))),
+    "callback": Case("a float, to a callback", 1.5, _topics(Flood(values.number, has_callback=True))),
+    "dataclass": Case("a dataclass", 2, _topics(Flood(values.reading))),
+    "async": Case("a dataclass, in asyncio", 2, _topics(Flood(values.reading), in_tasks=True)),
+    "retain": Case("a dataclass, retained", 2, _topics(Flood(values.reading, retain=True))),
+    "subscribers": Case("a dataclass, to 8 subscribers", 2, _topics(Flood(values.reading)), servers=8),
+    "topics2": Case("two topics in turn", 2, _topics(Flood(values.number, topics=2))),
+    "topics1000": Case("a thousand topics in turn", 2, _topics(Flood(values.number, topics=1000))),
+    "receipts": Case("a dataclass, with receipts", 1.2, _topics(Flood(values.reading, mode="reliable"))),
+    "pydantic": Case("a model of pydantic", 1.2, _topics(Flood(values.invoice))),
+    "nested": Case("50 nested records", 0.95, _topics(Flood(values.hotel))),
+    "floats": Case("10,000 floats", 0.95, _topics(Flood(values.curve))),
+    "call": Case("calls, one at a time", 1.2, _calls(_SUM)),
+    "threads": Case("calls from 8 threads", 1.2, _calls(Calls(values.sum_of_two, 8))),
+    "tasks": Case("calls from 64 tasks", 1.5, _calls_in_tasks(Calls(values.sum_of_two, 64))),
+    "records": Case("calls with 50 records", 1, _calls(Calls(values.open_doors))),
+    "megabyte": Case("calls with an array of 1 MB", 1, _calls(Calls(values.megabyte))),
+    "object": Case(
+        "calls of an object",
+        1.2,
         {
-            "zyre": _FUNCTION,
-            "Pyro5": Contestant(rivals.pyro_serve, partial(rivals.pyro_call, "add", 1.5, 2.5), "Pyro5"),
+            "zyre": Contestant(call_programs.zyre_offer_object, call_programs.zyre_call_method),
+            "Pyro5": _calls(_SUM)["Pyro5"],
         },
     ),
-    "conversion": Case(
-        "typed calls, beside requests with JSON",
-        0.85,
-        {"zyre": _FUNCTION, "request": Contestant(with_zyre.serve_requests, with_zyre.request_with_json)},
-    ),
-    "call": Case(
-        "requests, one at a time",
-        1.5,
+    "generator": Case(
+        "a generator's items",
+        2,
         {
-            "zyre": _REQUEST,
-            "Pyro5": _PYRO_ECHO,
-            "zenoh": Contestant(rivals.zenoh_answer, rivals.zenoh_query, "zenoh"),
-            "gRPC": Contestant(rivals.grpc_serve, rivals.grpc_call, "grpc"),
+            "zyre": Contestant(call_programs.zyre_offer_lines, call_programs.zyre_read_lines),
+            "zenoh": Contestant(call_programs.zenoh_offer_lines, call_programs.zenoh_read_lines, "zenoh"),
         },
     ),
-    "secured-call": Case("encrypted requests", 1.0, {"zyre": _REQUEST, "Pyro5": _PYRO_ECHO}, is_secured=True),
-    "acall": Case("requests in asyncio, one at a time", 1.0, _in_tasks(1)),
-    "calls64": Case("requests in asyncio, 64 at once", 1.2, _in_tasks(64)),
-    "publish": Case(
-        "published dataclasses",
-        1.5,
-        {"zyre": Contestant(with_zyre.subscribe, with_zyre.publish), "zenoh": _ZENOH_DATACLASSES},
-    ),
-    "bytes": Case("shouts to a loop", 1.0, _BYTES),
-    "secured-bytes": Case("encrypted shouts", 1.0, _BYTES, is_secured=True),
-    "abytes": Case(
-        "shouts, asyncio at both ends",
-        1.2,
-        {"zyre": Contestant(with_zyre.receive_in_task, with_zyre.shout_in_task), "zenoh": _ZENOH_BYTES},
-    ),
-    "callback": Case(
-        "shouts to a handler",
-        1.2,
-        {"zyre": _BYTES["zyre"]._replace(server=with_zyre.receive_by_callback), "zenoh": _ZENOH_BYTES},
-    ),
-    "json": Case(
-        "shouts with JSON", 1.0, {"zyre": _shouts(VALUES, READING, zyre.Shout.json, codec="json"), "zenoh": _ZENOH_JSON}
-    ),
-    "dict": Case("shouts of dicts", 1.0, {"zyre": _shouts(VALUES, READING, zyre.Shout.unpack), "zenoh": _ZENOH_JSON}),
-    "reliable": Case(
-        "reliable shouts; zenoh resends nothing",
-        0.5,
-        {"zyre": _shouts(VALUES, DATA, _CONTENT, mode="reliable"), "zenoh": _ZENOH_BYTES},
-    ),
+    "bytes": Case("shouts to a loop", 1, _shouts(with_zyre.receive, with_zyre.shout)),
+    "abytes": Case("shouts in asyncio", 1.2, _shouts(with_zyre.receive_in_task, with_zyre.shout_in_task)),
+    "handler": Case("shouts to a handler", 1.2, _shouts(with_zyre.receive_by_callback, with_zyre.shout)),
     "write": Case(
-        "keys, until a watcher has seen them",
+        "keys of a state, until a watcher has seen them",
         1.2,
-        {
-            "zyre": Contestant(with_zyre.watch_keys, with_zyre.write_keys),
-            "Redis": _redis(rivals.redis_watch_keys, rivals.redis_write_keys),
-        },
+        _beside_redis(with_zyre.watch_keys, with_zyre.write_keys, rivals.redis_watch_keys, rivals.redis_write_keys),
+    ),
+    "typed": Case(
+        "the same, with dataclasses",
+        1.2,
+        _beside_redis(
+            with_zyre.watch_typed_keys,
+            with_zyre.write_typed_keys,
+            partial(rivals.redis_watch_keys, Reading),
+            partial(rivals.redis_write_keys, TYPED_READING),
+        ),
     ),
     "read": Case(
         "reads of a key",
-        1.0,
+        1,
         {
             "zyre": Contestant(with_zyre.hold_keys, with_zyre.read_key),
             "msgspec": Contestant(ready, rivals.decode_locally),
@@ -140,19 +145,57 @@ CASES: Final = {
     ),
     "newcomer": Case(
         "keys that a new program fetches",
-        1.0,
-        {
-            "zyre": Contestant(with_zyre.hold_keys, with_zyre.fetch_keys),
-            "Redis": _redis(rivals.redis_hold_keys, rivals.redis_fetch_keys),
-        },
+        1,
+        _beside_redis(with_zyre.hold_keys, with_zyre.fetch_keys, rivals.redis_hold_keys, rivals.redis_fetch_keys),
+    ),
+    "eventlog": Case(
+        "records of an event log",
+        2,
+        _beside_redis(
+            with_zyre.read_records, with_zyre.append_records, rivals.redis_read_records, rivals.redis_append_records
+        ),
+    ),
+    "lock": Case(
+        "a lock, taken and released",
+        1,
+        _beside_redis(with_zyre.grant_lock, with_zyre.take_lock, ready, rivals.redis_take_lock),
     ),
     "jobs": Case(
-        "jobs that are put and done, and their results read",
-        2.0,
+        "jobs of a function: put, done, result read",
+        2,
+        _beside_redis(with_zyre.work, with_zyre.put_jobs, rivals.redis_work, rivals.redis_put_jobs),
+    ),
+    "first-call": Case(
+        "a program that makes one call",
+        2,
+        {"zyre": Contestant(_SUM.zyre_serve, _fresh(fresh_programs.ZYRE_CALL)), "Pyro5": _FRESH_PYRO},
+        is_fresh=True,
+    ),
+    "zyre-call": Case(
+        "the command zyre call",
+        2,
+        {"zyre": Contestant(_SUM.zyre_serve, _fresh(fresh_programs.ZYRE_CALL_COMMAND)), "Pyro5": _FRESH_PYRO},
+        is_fresh=True,
+    ),
+    "first-value": Case(
+        "a program that publishes one value",
+        1.33,
         {
-            "zyre": Contestant(with_zyre.work, with_zyre.put_jobs),
-            "Redis": _redis(rivals.redis_work, rivals.redis_put_jobs),
+            "zyre": Contestant(fresh_programs.zyre_listen, _fresh(fresh_programs.ZYRE_PUBLISH)),
+            "zenoh": Contestant(fresh_programs.zenoh_listen, _fresh(fresh_programs.ZENOH_PUBLISH), "zenoh"),
         },
+        is_fresh=True,
+    ),
+    "zyre-state": Case(
+        "the command zyre state get",
+        1.33,
+        _beside_redis(
+            fresh_programs.zyre_hold_level,
+            _fresh(fresh_programs.ZYRE_GET_COMMAND),
+            fresh_programs.redis_hold_level,
+            _fresh(fresh_programs.REDIS_GET),
+        ),
+        is_fresh=True,
     ),
 }
 

@@ -6,7 +6,9 @@ import asyncio
 import os
 import time
 from collections.abc import Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from threading import Barrier
 from typing import Final, NoReturn
 
 #: The server's address, and the size of a message in bytes. The parent sets both.
@@ -14,10 +16,20 @@ ADDRESS: Final = os.environ.get("BENCH_ADDRESS", "")
 DATA: Final = b"x" * int(os.environ.get("BENCH_SIZE", "100"))
 #: Multiplies all counts and durations.
 _SCALE: Final = float(os.environ.get("BENCH_SCALE", "1"))
-MESSAGES: Final = round(400_000 * _SCALE)
-VALUES: Final = round(100_000 * _SCALE)
-KEYS: Final = round(30_000 * _SCALE)
-JOBS: Final = round(5000 * _SCALE)
+#: The number of servers, and which of them this process is.
+SERVERS: Final = int(os.environ.get("BENCH_SERVERS", "1"))
+NUMBER: Final = int(os.environ.get("BENCH_NUMBER", "0"))
+
+
+def scaled(count: int) -> int:
+    """More servers share the cores, so each gets fewer items."""
+    return round(count * _SCALE / SERVERS**0.5)
+
+
+MESSAGES: Final = scaled(400_000)
+RECORDS: Final = scaled(100_000)
+KEYS: Final = scaled(30_000)
+JOBS: Final = scaled(5000)
 _SECONDS: Final = _SCALE
 _WARM_UP: Final = 200
 TOPIC: Final = "climate/kitchen"
@@ -32,8 +44,7 @@ class Reading:
     is_valid: bool
 
 
-def add(x: float, y: float) -> float:
-    return x + y
+TYPED_READING: Final = Reading("kitchen", 7, 21.5, True)
 
 
 def _report(line: str) -> None:
@@ -63,8 +74,9 @@ class Stopwatch:
             rest()
 
 
-def counter(total: int) -> Callable[[object], None]:
-    """Return a function to call with each received item. It times the items from the first to the last."""
+def counter(total: int, expected: object = None) -> Callable[[object], None]:
+    """Return a function to call with each received item. It times the items from the first to the last, and compares
+    the last one with ``expected``."""
     left, stopwatch = total, None
 
     def count(item: object) -> None:
@@ -73,19 +85,32 @@ def counter(total: int) -> Callable[[object], None]:
             stopwatch = Stopwatch()
         left -= 1
         if not left:
+            assert expected in (None, item), item
             stopwatch.finish(total)
 
     return count
 
 
-def repeat(action: Callable[[], object]) -> NoReturn:
-    for _ in range(_WARM_UP):
-        action()
-    stopwatch, count, end = Stopwatch(), 0, time.perf_counter() + _SECONDS
-    while time.perf_counter() < end:
-        action()
-        count += 1
-    stopwatch.finish(count)
+def repeat(connect: Callable[[], Callable[[], object]], threads: int = 1) -> NoReturn:
+    """Let each thread repeat the action that it gets from ``connect``."""
+    stopwatches: list[Stopwatch] = []
+    start = Barrier(threads, lambda: stopwatches.append(Stopwatch()))
+
+    def loop() -> int:
+        action = connect()
+        for _ in range(_WARM_UP // threads):
+            action()
+        start.wait()
+        count, end = 0, time.perf_counter() + _SECONDS
+        while time.perf_counter() < end:
+            action()
+            count += 1
+        return count
+
+    with ThreadPoolExecutor(threads) as pool:
+        others = [pool.submit(loop) for _ in range(threads - 1)]
+        total = loop() + sum(other.result() for other in others)
+    stopwatches[0].finish(total)
 
 
 async def repeat_in_tasks(action: Callable[[], Awaitable[object]], tasks: int) -> NoReturn:

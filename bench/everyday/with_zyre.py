@@ -1,10 +1,10 @@
-"""The servers and clients that use zyre. The server is the side that answers or receives."""
+"""The nodes of zyre, and its programs for shouts, shared data and jobs. The server answers or receives."""
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any, Final
 
@@ -14,16 +14,16 @@ from bench.everyday.measuring import (
     JOBS,
     KEYS,
     MESSAGES,
+    NUMBER,
     READING,
-    TOPIC,
-    VALUES,
+    RECORDS,
+    SERVERS,
+    TYPED_READING,
     Reading,
     Stopwatch,
-    add,
     counter,
     ready,
     repeat,
-    repeat_in_tasks,
     rest,
 )
 
@@ -33,96 +33,49 @@ _PATIENCE: Final = 30.0
 _nodes: list[zyre.Node] = []
 
 
-def _server() -> zyre.Node:
-    _nodes.append(node := zyre.Node("server", groups=["G"]))
+def server() -> zyre.Node:
+    _nodes.append(node := zyre.Node(f"server {NUMBER}", groups=["G"]))
     node.start()
     return node
 
 
-def _client() -> zyre.Node:
+def client() -> zyre.Node:
     _nodes.append(node := zyre.Node("client"))
     node.start()
-    node.wait_for("server", _PATIENCE)
+    for number in range(SERVERS):
+        node.wait_for(f"server {number}", _PATIENCE)
     time.sleep(_SETTLING)
     return node
 
 
 @asynccontextmanager
-async def _async_client() -> AsyncIterator[zyre.AsyncNode]:
+async def async_client() -> AsyncIterator[zyre.AsyncNode]:
     async with zyre.AsyncNode("client") as node:
-        await node.wait_for("server", _PATIENCE)
+        await node.wait_for("server 0", _PATIENCE)
         await asyncio.sleep(_SETTLING)
         yield node
         await asyncio.Event().wait()
 
 
-# -- calls -----------------------------------------------------------------------------------------------------------
-
-
-def serve_requests() -> None:
-    node = _server()
-    node.service("echo")(lambda request: request.content[0])
-    node.service("add", codec="json")(lambda request: add(*request.json()))
-    ready()
-    node.run()
-
-
-def request() -> None:
-    node = _client()
-    repeat(lambda: node.request("server", "echo", DATA))
-
-
-def request_with_json() -> None:
-    node = _client()
-    repeat(lambda: node.request("server", "add", [1.5, 2.5], codec="json").json())
-
-
-def serve_function() -> None:
-    node = _server()
-    node.function(add)
-    ready()
-    node.run()
-
-
-def call() -> None:
-    remote_add = _client().remote(add)
-    repeat(lambda: remote_add(1.5, 2.5))
-
-
-async def serve_requests_in_tasks() -> None:
-    async def echo(request: zyre.Request) -> bytes:
-        return request.content[0]
-
-    async with zyre.AsyncNode("server") as node:
-        node.service("echo")(echo)
-        ready()
-        await asyncio.Event().wait()
-
-
-async def request_in_tasks(tasks: int) -> None:
-    async with _async_client() as node:
-        await repeat_in_tasks(lambda: node.request("server", "echo", DATA), tasks)
-
-
 # -- streams of messages -----------------------------------------------------------------------------------------------
 
 
-def receive(total: int, read: Callable[[zyre.Shout], object]) -> None:
-    node, count = _server(), counter(total)
+def receive() -> None:
+    node, count = server(), counter(MESSAGES)
     ready()
     for event in node:
         if isinstance(event, zyre.Shout):
-            count(read(event))
+            count(event.content)
 
 
-def shout(total: int, value: Any, codec: Any = None, mode: str | None = None) -> None:
-    node = _client()
-    for _ in range(total):
-        node.shout("G", value, codec=codec, mode=mode)
+def shout() -> None:
+    node = client()
+    for _ in range(MESSAGES):
+        node.shout("G", DATA)
 
 
 def receive_by_callback() -> None:
-    node, count = _server(), counter(MESSAGES)
+    node, count = server(), counter(MESSAGES)
     node.on(zyre.Shout)(lambda event: count(event.content))
     ready()
     node.run()
@@ -130,7 +83,7 @@ def receive_by_callback() -> None:
 
 async def receive_in_task() -> None:
     count = counter(MESSAGES)
-    async with zyre.AsyncNode("server", groups=["G"]) as node:
+    async with zyre.AsyncNode("server 0", groups=["G"]) as node:
         ready()
         async for event in node:
             if isinstance(event, zyre.Shout):
@@ -138,67 +91,104 @@ async def receive_in_task() -> None:
 
 
 async def shout_in_task() -> None:
-    async with _async_client() as node:
+    async with async_client() as node:
         for _ in range(MESSAGES):
             await node.shout("G", DATA)
-
-
-def subscribe() -> None:
-    _server().subscribe(TOPIC, Reading)(counter(VALUES))
-    ready()
-
-
-def publish() -> None:
-    node = _client()
-    for number in range(VALUES):
-        node.publish(TOPIC, Reading("kitchen", number, 21.5, True))
 
 
 # -- shared data and jobs ----------------------------------------------------------------------------------------------
 
 
 def watch_keys() -> None:
-    changes, count = _server().state("S").changes(), counter(KEYS)
+    changes, count = server().state("S").changes(), counter(KEYS)
     ready()
     for change in changes:
         count(change)
 
 
 def write_keys(node: zyre.Node | None = None) -> None:
-    state = (node or _client()).state("S")
+    state = (node or client()).state("S")
     len(state)  # waits for the other member
     for number in range(KEYS):
         state[f"key {number}"] = READING
 
 
 def hold_keys() -> None:
-    write_keys(_server())
+    write_keys(server())
     ready()
 
 
 def fetch_keys() -> None:
-    node = _client()
+    node = client()
     node.state("other")  # imports the modules, which the client of Redis also does before its time counts
     stopwatch = Stopwatch()
     stopwatch.finish(len(node.state("S").copy()))
 
 
 def read_key() -> None:
-    state = _client().state("S")
-    repeat(lambda: state["key 0"])
+    state = client().state("S")
+    repeat(lambda: lambda: state["key 0"])
+
+
+def watch_typed_keys() -> None:
+    changes, count = server().state("S", Reading).changes(), counter(KEYS, TYPED_READING)
+    ready()
+    for change in changes:
+        count(change.value)
+
+
+def write_typed_keys() -> None:
+    state = client().state("S", Reading)
+    len(state)
+    for number in range(KEYS):
+        state[f"key {number}"] = TYPED_READING
+
+
+def read_records() -> None:
+    records, count = server().eventlog("E").read(), counter(RECORDS, READING)
+    ready()
+    for record in records:
+        count(record.value)
+
+
+def append_records() -> None:
+    log = (node := client()).eventlog("E")
+    node.group("E").wait_for(1, timeout=_PATIENCE)
+    for _ in range(RECORDS):
+        log.append(READING)
+
+
+def _lock_of(node: zyre.Node) -> Any:
+    return node.group("G").lock("printer", size=2, lease=1)  # the first grant takes one lease
+
+
+def grant_lock() -> None:
+    lock = _lock_of(server())
+    ready()
+    rest()
+    del lock
+
+
+def take_lock() -> None:
+    lock = _lock_of(client())
+    repeat(lambda: lambda: (lock.acquire(), lock.release()))
+
+
+def size_of(data: str) -> int:
+    return len(data)
 
 
 def work() -> None:
-    jobs = _server().jobs("J")
+    node = server()
+    node.function(size_of)
     ready()
-    jobs.work(lambda job: b"done")
-    rest()
+    node.run()
 
 
 def put_jobs() -> None:
-    jobs = _client().jobs("J")
-    jobs.put(DATA).result(_PATIENCE)
+    jobs, data = client().jobs(size_of), DATA.decode()
+    jobs.put(data).result(_PATIENCE)
     stopwatch = Stopwatch()
-    for ticket in [jobs.put(DATA) for _ in range(JOBS)]:
+    for ticket in [jobs.put(data) for _ in range(JOBS)]:
         ticket.result(_PATIENCE)
     stopwatch.finish(JOBS)
