@@ -498,7 +498,7 @@ def _change(content: Content, until: float | None, annotation: Any, replica: Rep
     lost_value = lost and _value_or_error(lost, annotation, slot[1])
     make = UnfitChange if type(value) is WrongValue or type(lost_value) is WrongValue else Change
     if encoded is not None and type(value) not in _SCALARS and type(value) is not WrongValue:
-        content.lent.compare()  # frees earlier values, also if the program only watches the state
+        content.lent.tidy()  # the program may only watch the state
         value = _lend(content, until, annotation, slot, value, encoded)
     content.note_shown(slot, encoded)
     return make(slot[1], value, name, lost_value, encoded is None)

@@ -19,6 +19,8 @@ __all__ = ["LentValues"]
 #: One use compares at most this many of the values that the program holds on to. If there are more, they take turns, so
 #: that a program with thousands of them still reads quickly.
 _MAX_HELD_PER_USE: Final = 16
+#: A watcher holds many values at once, so comparing them after each change would take most of its time.
+_VALUES_PER_TIDYING: Final = 64
 
 
 class LentValues:
@@ -56,6 +58,11 @@ class LentValues:
             except (ZyreError, TypeError, ValueError) as error:
                 errors.append(error)
         return errors
+
+    def tidy(self) -> None:
+        """Now and then, free the values that the program has dropped."""
+        if len(self._new) >= _VALUES_PER_TIDYING:
+            self.compare()
 
     def compare(self, *, is_thorough: bool = False) -> list[Source]:
         """Return the values with an unsaved change, and free the others if the program has dropped them. With
