@@ -56,6 +56,9 @@ MAX_BATCHED_ARRAY_BYTES: Final = 257 << 10
 #: constant applies to small messages, and the second to large ones.
 _MAX_GAP_SECONDS: Final = 0.00003
 _MAX_LARGE_GAP_SECONDS: Final = 0.00006
+#: A shout to several members takes long, and waking them slows the program's next steps, too. So shouts are also in
+#: quick succession if the gap is shorter than the previous shout, up to this many seconds.
+_MAX_SHOUT_GAP_SECONDS: Final = 0.0002
 #: Extra seconds that are allowed between two messages with arrays. The sender encodes the array's header during that
 #: gap, which takes 30 to 100 µs at 2 GHz.
 _ARRAY_PACKING_SECONDS: Final = 0.0001
@@ -344,6 +347,7 @@ class Batches:
         self._on_late_append = on_late_append
         self._sent_at = 0.0
         self._sent_to = ""
+        self._shout_gap = _MAX_GAP_SECONDS
         self._run_length = 0
         """Number of consecutive small messages that were sent in quick succession."""
         self._changes = 0
@@ -386,12 +390,13 @@ class Batches:
         start of this one.
         """
         now = clock.now()
-        is_close, is_other_group = began - self._sent_at <= _MAX_GAP_SECONDS, self._sent_to not in ("", group)
+        gap, self._shout_gap = self._shout_gap, max(_MAX_GAP_SECONDS, min(now - began, _MAX_SHOUT_GAP_SECONDS))
+        is_close, is_other_group = began - self._sent_at <= gap, self._sent_to not in ("", group)
         self._changes = self._changes + is_other_group if is_close and care else 0
         if self._changes > _CHANGES_TO_MIX and len(content) == 1 and len(content[0]) <= MAX_SMALL_MESSAGE_BYTES:
             self._changes = 0
             self.mix(len(content[0]), group)
-        elif self._extend_run(group, content, began, now, reached):
+        elif self._extend_run(group, content, began, now, reached, gap):
             able, others = map(len, self._driver.machine.bundles.members(group))
             if able + others and all(self._close(send_batch) for send_batch in self.all):
                 with optional("batches"):
@@ -448,14 +453,16 @@ class Batches:
         send_batch.widen(size, partial(large.join, peer, group, min_slot_bytes=_MAX_SHARED_BATCH_BYTES))
         self._begin(send_batch, clock.now())
 
-    def _extend_run(self, group: str, content: Content, began: float, now: float, recipients: int) -> bool:
+    def _extend_run(
+        self, group: str, content: Content, began: float, now: float, recipients: int, gap: float = 0
+    ) -> bool:
         """Count a message, and return whether the run of messages in quick succession is long enough to open a batch.
 
         A run consists either of whispers, or of shouts to one group.
         """
         scale = max(1, recipients // _MEMBERS_PER_SCALE_STEP)
         close = (
-            began - self._sent_at <= _MAX_GAP_SECONDS * scale
+            began - self._sent_at <= max(gap, _MAX_GAP_SECONDS * scale)
             and len(content) == 1
             and len(content[0]) <= MAX_SMALL_MESSAGE_BYTES
         )
