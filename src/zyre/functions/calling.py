@@ -117,10 +117,15 @@ class Remote:
     def _first_messages(self, providers: Providers) -> FirstMessages | None:
         """If the node is new, return the object with which the call waits until the present peers are discovered.
         Returns None if the call need not wait."""
-        first = runtime_of(self._node).last_messages.first_messages()
-        if first is None or self._to_all or all(one.uuid != self._node.uuid for one in providers.present(self._wanted)):
+        last_messages, wanted = runtime_of(self._node).last_messages, self._wanted
+        first = last_messages.first_messages()
+        if first is None or self._to_all:
             return first
-        return None  # the node can run the function itself
+        if any(one.uuid == self._node.uuid for one in providers.present(wanted)):
+            return None  # the node can run the function itself
+        # Any paired provider will do for a function, so the call needs no other peer. ``_call_one`` waits for one.
+        is_choosy = wanted.peer is not None or wanted.group is not None or wanted.is_open or wanted.is_object
+        return first if is_choosy or last_messages.has_queued else None
 
     def _receivers(self) -> tuple[str, str]:
         """Return the group and the peer name that a new node must discover before it sends the call. Each may be
@@ -179,7 +184,7 @@ class Remote:
         tried: list[PeerId] = []
         while True:
             present = providers.present(wanted)
-            if len(present) != 1 or wanted.is_object:
+            if len(present) != 1 or wanted.is_object or providers.is_object(present[0], wanted.name):
                 present = await providers.choices(wanted, deadline, new_parker)
             providers.called.add(wanted.name)
             peer = balancer.choose(wanted, present, tried)

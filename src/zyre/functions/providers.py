@@ -27,6 +27,7 @@ __all__ = ["Providers", "Wanted"]
 
 #: Seconds between two checks whether a provider has appeared.
 _POLL_INTERVAL: Final = 0.02
+_FIRST_POLL_INTERVAL: Final = 0.002
 #: If no provider has appeared after this many seconds, and a function with a similar name is offered, the name is
 #: considered misspelt. The delay gives a provider that started together with the caller time to appear.
 _SPELLING_TIMEOUT: Final = 1.5
@@ -156,7 +157,9 @@ class Providers:
                 has_checked_spelling = True
                 self._check_spelling(wanted, waited)
             host.attend()
-            await new_parker().park(min(_POLL_INTERVAL, max(0.0, deadline - host.now())))
+            # A running provider answers a new node within a few milliseconds.
+            interval = min(_POLL_INTERVAL, max(_FIRST_POLL_INTERVAL, waited / 4))
+            await new_parker().park(min(interval, max(0.0, deadline - host.now())))
         return found
 
     def is_object(self, provider: Peer, name: str) -> bool:
@@ -170,23 +173,30 @@ class Providers:
         host, survivor, since = self._host, None, 0.0
         while True:
             found = self.present(wanted) or await self.wait(wanted, deadline, new_parker)
-            if len(found) == 1 or not any(self.is_object(one, wanted.name) for one in found):
+            if not any(self.is_object(one, wanted.name) for one in found):
+                break
+            if len(found) == 1 and not (host.now() < deadline and self._may_find_another(found[0])):
                 break
             alive = [one for one in found if not self.balancer.seems_gone(one.uuid)]
-            if len(alive) != 1 or alive[0].uuid != survivor:
+            if len(alive) != 1 or alive[0].uuid != survivor or len(found) == 1:
                 survivor, since = alive[0].uuid if len(alive) == 1 else None, host.now()
             elif host.now() >= since + _TAKEOVER_DELAY:
                 found = alive
                 break
             if host.lifecycle is not Lifecycle.RUNNING:
                 raise why_not(host.lifecycle, "call")
-            if host.now() >= deadline:
+            if host.now() >= deadline and len(found) > 1:
                 raise SeveralProviders(wanted.name, tuple(sorted(str(NamedPeer(one.uuid, one.name)) for one in found)))
             host.attend()
             await new_parker().park(min(_POLL_INTERVAL, max(0.0, deadline - host.now())))
         if wanted.is_object and not (self.is_object(found[0], wanted.name) or _is_unlisted_guest(found[0])):
             raise NoSuchFunction(wanted.name, f"that is an object: {found[0].name!r} has a plain function of this name")
         return found
+
+    def _may_find_another(self, provider: Peer) -> bool:
+        """Whether this node is new, and may not have discovered a second provider of an object yet."""
+        first = self._runtime.last_messages.first_messages()
+        return first is not None and provider.uuid != self._host.machine.identity and first.peers.expects_more()
 
     def _candidates(self, wanted: Wanted) -> list[Peer]:
         """The peers that the call could be meant for, if they had its function."""
