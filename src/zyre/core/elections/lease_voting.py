@@ -47,6 +47,8 @@ __all__ = ["LEADER", "Leases", "LockFreed", "LockTaken", "longest_handover"]
 
 #: A holder renews its lease this many times within the lease's duration. Failed requests are retried at the same rate.
 _REQUESTS_PER_LEASE: Final = 3
+#: A node that has released this many locks opens direct connections to the voters, because they are faster.
+_RELEASES_FOR_DIRECT_LINKS: Final = 20
 #: Longest time in seconds to wait for votes, however long the lease is.
 _VOTE_TIMEOUT: Final = 3.0
 #: Delay in seconds between the expected end of another node's lease and this node's own request, so that the other
@@ -118,6 +120,7 @@ class Leases(Part):
         self._own = profile.identity
         self._name = profile.name
         self._started_at = 0.0
+        self._releases = 0
         self._terms = terms
         self._census = census
         self._asides = asides
@@ -229,8 +232,11 @@ class Leases(Part):
         if self._campaigns is not None:
             self._campaigns.release(claim)
         if not self._large.is_large(claim.group):
+            self._releases += 1
             for record in self._voting_peers(claim):
                 self._delivery.send(record, leases.RELEASE, fields)
+                if self._releases >= _RELEASES_FOR_DIRECT_LINKS:
+                    self._delivery.want_direct(record)
         elif self._large.can_poll:  # connected members may have voted while the group was small
             for record in self._groups.connected(claim.group).values():
                 if record.extensions and self._admits(record, claim):
