@@ -28,8 +28,13 @@ class Program(subprocess.Popen):
         command = [*prefix, sys.executable, "-W", "error", SHOP / script, *arguments]
         super().__init__(command, cwd=folder, stdin=-1, stdout=-1, text=True, bufsize=1, **options)
         self.lines = []
-        self._reader = threading.Thread(target=lambda: [self.lines.append(line.rstrip()) for line in self.stdout])
+        self._reader = threading.Thread(target=self._read)
         self._reader.start()
+
+    def _read(self):
+        for line in self.stdout:
+            if line.endswith("\n"):  # a kill can cut the last line short
+                self.lines.append(line.rstrip())
 
     def type(self, line):
         self.stdin.write(f"{line}\n")
