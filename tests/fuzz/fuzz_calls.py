@@ -43,6 +43,8 @@ class _Host:
 
     def call_soon(self, job): ...
 
+    def note_handled(self, call): ...
+
     def spawn(self, job):
         return False
 
