@@ -38,3 +38,17 @@ def test_a_worker_asks_the_next_issuer_after_two_seconds_without_an_answer():
     for now, asked in ((11.9, ANN), (12.0, BEN)):
         worker.handle_timeout(now)
         assert sent[-1][:2] == (asked, wire.WANT)
+
+
+def test_small_results_for_one_issuer_share_a_message_and_a_cancelled_job_has_none():
+    worker, sent = begin()
+    worker.assign(ANN, 0, QUEUE, False, [Assignment(3, 0, b""), Assignment(4, 0, b"")], 10.0)
+    tasks = [worker.take(10.0, is_waiting=False) for _ in range(6)]
+    worker.cancel(BEN, [2])
+    small, large = wire.pack_content([b"1"]), wire.pack_content([bytes(2000)])
+    sent.clear()
+    worker.finish_all([(task, large if task.number == 3 else small) for task in tasks], 10.0)
+    reported = [
+        (peer, [one.number for one in wire.decode_done(cursor, frames[1:])]) for peer, *_, cursor, frames in sent
+    ]
+    assert sorted(reported) == [(ANN, [1, 2, 4]), (ANN, [3]), (BEN, [1])]

@@ -26,6 +26,7 @@ from zyre.services.runtime import Runtime, ServiceNode, runtime_of, service_of
 from zyre.support.signals import count_end_signals
 
 if TYPE_CHECKING:
+    from zyre.jobs.worker import Task
     from zyre.requests.pending import Inquiry
 
 __all__ = ["FunctionWorkers"]
@@ -99,17 +100,15 @@ class _Worker:
         return min(at_once, self._limits.service_requests_of_peer)
 
     def _take_jobs(self) -> None:
-        while True:
-            free = max(0, self._capacity() - len(self._running) - len(self._refused))
-            if free != self._free:
-                self._group.wait(free - self._free)
-                self._free = free
-            if not free or (task := self._group.take(is_waiting=True)) is None:
+        while (free := max(0, self._capacity() - len(self._running) - len(self._refused))) or self._free:
+            tasks = self._group.take_all(self._free, free)
+            self._free = free - len(tasks)
+            for task in tasks:
+                if (job := begin_job(self._group, task, asking_taker())) is not None:
+                    task.taker = None  # the function runs in another thread or task
+                    self._call(job)
+            if not tasks:
                 return
-            self._free -= 1
-            if (job := begin_job(self._group, task, asking_taker())) is not None:
-                task.taker = None  # the function runs in another thread or task
-                self._call(job)
 
     def _call(self, job: Job) -> None:
         calls = self._calls
@@ -127,6 +126,7 @@ class _Worker:
                     self._call(job)
 
     def _report_outcomes(self, is_ending: bool) -> None:
+        results: list[tuple[Task, bytes]] = []
         for job, inquiry in list(self._running.items()):
             # A thread cannot be stopped, so a cancelled job keeps its place until a plain function returns.
             if not (inquiry.finished or is_ending or (job.cancelled and self._offers.is_async(self._function))):
@@ -139,9 +139,9 @@ class _Worker:
                 job.interrupt()
             elif inquiry.replies:
                 try:
-                    job.finish(partial(pack_values, inquiry.replies[0].content, "result"))
+                    results += job.finish_later(pack_values(inquiry.replies[0].content, "result"))
                 except InvalidConfig as refusal:
-                    job.fail(str(refusal))
+                    job.fail(str(refusal), retry=False)
             elif isinstance(error, ServiceError) and was_signalled:
                 job.interrupt()  # Ctrl-C and systemd also kill the function's subprocesses
             elif isinstance(error, ServiceError) and error._details:
@@ -151,3 +151,4 @@ class _Worker:
                 self._calls.host.note_raised(error, f"the job {job.id}", job.id, (self._calls.identity, inquiry.id))
             else:  # the node is stopping, or is at its limit of open calls
                 self._refused.append(job)
+        self._group.finish_all(results)

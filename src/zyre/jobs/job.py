@@ -146,6 +146,12 @@ class Job(Content):
 
     # -- for the other modules of this package -----------------------------------------------------------------------
 
+    def finish_later(self, content: bytes) -> list[tuple[Task, bytes]]:
+        """Like ``finish``, but return what the caller must pass to ``GroupJobs.finish_all``."""
+        self._group.service.host.note_handled(self.id)
+        was_over, self._task.is_over = self._task.is_over, True
+        return [] if was_over else [(self._task, content)]
+
     def fail_as_expected(self, reason: str, details: bytes) -> None:
         """Fail without another try, because the function has raised an exception that the issuer expects."""
         self._end(Outcome.FINAL, with_details(reason_of(reason), details).encode("utf-8", "replace"))

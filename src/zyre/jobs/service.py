@@ -9,6 +9,7 @@ import weakref
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from itertools import islice
 from math import inf
 from typing import TYPE_CHECKING, Final
@@ -545,6 +546,16 @@ class GroupJobs:
         with self._runner.use():
             return self._section.worker.take(self._host.unadjusted_time(), is_waiting)
 
+    def take_all(self, waiting: int, wanted: int) -> list[Task]:
+        """Return up to ``wanted`` jobs, and count the rest of them as waited for. ``waiting`` is that rest from the
+        previous call. Raises NodeStopped."""
+        self._begin_taking()
+        with self._runner.use():
+            worker, now = self._section.worker, self._host.unadjusted_time()
+            if wanted != waiting:
+                worker.wait(wanted - waiting, now)
+            return list(islice(iter(partial(worker.take, now, True), None), wanted))
+
     def poll(self) -> Task | None:
         """Return the next job for a program that does not wait, if one is here. Raises NodeStopped."""
         self._begin_taking()
@@ -568,6 +579,12 @@ class GroupJobs:
             return False
         with self._runner.use():
             return self._section.worker.finish(task, outcome, content, self._host.unadjusted_time())
+
+    def finish_all(self, results: Sequence[tuple[Task, bytes]]) -> None:
+        """Report the results of several jobs."""
+        if results and not self.is_over:
+            with self._runner.use():
+                self._section.worker.finish_all(results, self._host.unadjusted_time())
 
     def report_progress(self, task: Task, content: bytes) -> bool:
         """Send a progress report."""

@@ -39,6 +39,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterable, Sequence
+from itertools import batched
 from typing import Annotated, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
@@ -496,7 +497,6 @@ def unpack_content(data: bytes) -> tuple[bytes, ...]:
     return unpack_with_forms(data)[0]
 
 
-def batches(numbers: Iterable[int]) -> Iterable[Sequence[int]]:
-    """Divide numbers of jobs into parts that fit into one message."""
-    rest = list(numbers)
-    return [rest[start : start + MAX_JOBS_PER_MESSAGE] for start in range(0, len(rest), MAX_JOBS_PER_MESSAGE)]
+def batches[T](entries: Iterable[T]) -> Iterable[Sequence[T]]:
+    """Divide the entries for jobs into parts that fit into one message."""
+    return list(map(list, batched(entries, MAX_JOBS_PER_MESSAGE, strict=False)))

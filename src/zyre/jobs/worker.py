@@ -45,6 +45,8 @@ _POLL_GRACE_PERIOD: Final = 2.0
 #: Results for issuers that are gone are kept in case these return. Above this many bytes in total, the oldest are
 #: dropped.
 _MAX_UNACKED_BYTES: Final = 64 << 20
+#: Largest result that shares a message with others.
+_MAX_SHARED_BYTES: Final = 1024
 
 
 class Task:
@@ -219,12 +221,31 @@ class Worker:
 
     def finish(self, task: Task, outcome: int, content: bytes, now: float) -> bool:
         """Report the outcome of a job. Returns False if the job was cancelled."""
+        report = self._note_outcome(task, outcome, content, now)
+        if report is not None and task.peer in self._members:
+            self._send_report(task.peer, report)
+        return report is not None
+
+    def finish_all(self, results: Sequence[tuple[Task, bytes]], now: float) -> None:
+        """Report the results of several jobs. Small ones for the same issuer share a message."""
+        shared: dict[PeerId, list[Report]] = {}
+        for task, content in results:
+            if len(content) > _MAX_SHARED_BYTES or task.peer in self.size_limits or task.peer not in self._members:
+                self.finish(task, Outcome.DONE, content, now)
+            elif (report := self._note_outcome(task, Outcome.DONE, content, now)) is not None:
+                shared.setdefault(task.peer, []).append(report)
+        for peer, reports in shared.items():
+            for part in wire.batches(reports):
+                self._send(peer, wire.encode_done(self.group, part))
+
+    def _note_outcome(self, task: Task, outcome: int, content: bytes, now: float) -> Report | None:
+        """Keep an outcome until its issuer acknowledges it. Returns None if the job was cancelled."""
         # Check that this very ``Task`` object is still registered. It may have been cancelled, and a later try of the
         # same job may now be registered under the same number.
         if self._tasks.get((task.peer, task.number)) is task:
             del self._tasks[task.peer, task.number]
         elif not (task.takes_late_result and outcome == Outcome.DONE):
-            return False
+            return None
         duration = now - task.begun
         self._mean_duration = duration if duration > _PREFETCH_SECONDS else 0.9 * self._mean_duration + 0.1 * duration
         if outcome in (Outcome.INTERRUPTED, Outcome.EXITED):
@@ -232,11 +253,9 @@ class Worker:
                 _PREFETCH_SECONDS  # Stop prefetching, or this worker would get the same job again while it shuts down.
             )
         report = self._reports[task.peer, task.number] = Report(task.number, task.tries, outcome, content, task.queue)
-        if task.peer in self._members:
-            self._send_report(task.peer, report)
-        else:
+        if task.peer not in self._members:
             self._limit_reports()
-        return True
+        return report
 
     def report_progress(self, task: Task, content: bytes) -> bool:
         """Send a progress report. Returns False if the job was cancelled."""
