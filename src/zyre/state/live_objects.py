@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable
 from copy import copy
 from functools import partial
 from inspect import isdatadescriptor
+from itertools import chain, repeat
 from operator import is_, setitem
 from typing import Any, Final
 from weakref import ref
@@ -56,8 +57,18 @@ def _children(part: Any) -> Iterable[Any]:
     if not _is_record(type(part)):
         return ()
     attributes = getattr(part, "__dict__", {})
-    slots = [getattr(part, field.name, None) for field in fields_of(part.__class__) if field.name not in attributes]
+    slots = map(getattr, repeat(part), _names_of(part.__class__).difference(attributes), repeat(None))
     return [*attributes.values(), *slots, *(getattr(part, "__pydantic_extra__", None) or {}).values()]
+
+
+@cached_by_type
+def _names_of(kind: Any) -> frozenset[str]:
+    return frozenset(field.name for field in fields_of(kind))
+
+
+def _is_flat(part: Any) -> bool:
+    """Whether a part has only scalars, which is quicker to test than to look at each of them."""
+    return _SCALARS.issuperset(map(type, _children(part)))
 
 
 def _places(record: Any) -> list[tuple[str, Any]]:
@@ -105,6 +116,8 @@ def _adopt(part: Any, own: set[int]) -> Any:
         return part.toreadonly()
     if not is_own:
         part = _LIVE_FOR[kind](part) if kind in _LIVE_FOR else copy(part)
+    if _is_flat(part):
+        return part
     places, put = _places_of(part)
     for place, item in places:
         if type(item) not in _SCALARS and (inner := _adopt(item, own)) is not item:
@@ -139,7 +152,11 @@ def connect(
     Returns the parts, the number of references to them that are not the program's, and the ids of the records.
     """
     parts, seen = [whole], {id(whole)}
+    holders = []
     for part in parts:
+        if _is_flat(part):
+            continue
+        holders.append(part)
         for _, child in _places_of(part)[0]:
             if id(child) not in seen and can_change(child):
                 seen.add(id(child))
@@ -163,8 +180,8 @@ def connect(
             watched.append(id(part))
     parts += removed
     seen.update(map(id, removed))
-    references = [*kept, *(child for part in parts for child in _children(part))]
-    return parts, sum(id(one) in seen for one in references), watched
+    references = chain(kept, *map(_children, holders + removed))
+    return parts, sum(map(seen.__contains__, map(id, references))), watched
 
 
 def unwatch(source: Source, records: list[int]) -> None:
@@ -205,11 +222,7 @@ def _assign(original: Callable[[Any, str, Any], None], record: Any, name: str, v
 
 def _is_declared(kind: type, name: str) -> bool:
     """Whether an attribute is a field or a property. For a model, pydantic decides."""
-    return (
-        is_model(kind)
-        or any(field.name == name for field in fields_of(kind))
-        or isdatadescriptor(getattr(kind, name, None))
-    )
+    return is_model(kind) or name in _names_of(kind) or isdatadescriptor(getattr(kind, name, None))
 
 
 def _undoer(record: Any, name: str) -> Callable[[], object]:
