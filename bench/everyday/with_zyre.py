@@ -24,23 +24,23 @@ from bench.everyday.measuring import (
     counter,
     ready,
     repeat,
-    rest,
 )
 
 #: Seconds in which the nodes open their direct connection. zenoh's clients wait as long.
 _SETTLING: Final = 1.0
 _PATIENCE: Final = 30.0
-_nodes: list[zyre.Node] = []
+#: A node stops when the program drops it.
+_kept: list[object] = []
 
 
 def server() -> zyre.Node:
-    _nodes.append(node := zyre.Node(f"server {NUMBER}", groups=["G"]))
+    _kept.append(node := zyre.Node(f"server {NUMBER}", groups=["G"]))
     node.start()
     return node
 
 
 def client() -> zyre.Node:
-    _nodes.append(node := zyre.Node("client"))
+    _kept.append(node := zyre.Node("client"))
     node.start()
     for number in range(SERVERS):
         node.wait_for(f"server {number}", _PATIENCE)
@@ -106,9 +106,14 @@ def watch_keys() -> None:
         count(change)
 
 
+def _shared_state(*annotation: Any) -> Any:
+    state = client().state("S", *annotation)
+    state.sync(_PATIENCE)
+    return state
+
+
 def write_keys(node: zyre.Node | None = None) -> None:
-    state = (node or client()).state("S")
-    len(state)  # waits for the other member
+    state = node.state("S") if node else _shared_state()
     for number in range(KEYS):
         state[f"key {number}"] = READING
 
@@ -138,8 +143,7 @@ def watch_typed_keys() -> None:
 
 
 def write_typed_keys() -> None:
-    state = client().state("S", Reading)
-    len(state)
+    state = _shared_state(Reading)
     for number in range(KEYS):
         state[f"key {number}"] = TYPED_READING
 
@@ -163,10 +167,8 @@ def _lock_of(node: zyre.Node) -> Any:
 
 
 def grant_lock() -> None:
-    lock = _lock_of(server())
+    _kept.append(_lock_of(server()))
     ready()
-    rest()
-    del lock
 
 
 def take_lock() -> None:
