@@ -8,7 +8,6 @@ from typing import Any, NoReturn
 from zyre.errors import InvalidArguments, InvalidType
 from zyre.functions.calling import Remote
 from zyre.requests.values import StreamReply
-from zyre.services.runtime import runtime_of
 from zyre.waiting.waits import checkpoint, new_async_parker
 
 __all__ = ["AsyncCall", "AsyncRemote"]
@@ -30,8 +29,8 @@ class AsyncRemote(Remote):
     async def _call_in_task(self, content: tuple[bytes, ...]) -> Any:
         providers = self._providers()
         self._follow_loop()
-        deadline = runtime_of(self._node).host.now() + self._timeout
-        if (first := self._first_messages(providers)) is not None:
+        deadline = self._runtime.host.now() + self._timeout
+        if providers.is_early and (first := self._first_messages(providers)) is not None:
             await first.wait_in_task(*self._receivers(), self._time_limit(providers))
         try:
             return await self._call(providers, content, deadline, new_async_parker)

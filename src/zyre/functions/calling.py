@@ -66,7 +66,8 @@ class Remote:
         expected: Expected | None = None,
     ) -> None:
         self._node, self._wanted, self._parameters = node, wanted, parameters
-        self._timeout = runtime_of(node).config.timing.request if timeout is None else timeout
+        self._runtime = runtime_of(node)
+        self._timeout = self._runtime.config.timing.request if timeout is None else timeout
         self._retry, self._to_all, self._expected = retry, to_all, expected
         self._finish: Callable[[Any], Any] | None = None
         """Converts each result."""
@@ -74,9 +75,9 @@ class Remote:
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         content = self._encode(args, kwargs)
         providers = self._providers()
-        host = runtime_of(self._node).host
+        host = self._runtime.host
         deadline = host.now() + self._timeout
-        if (first := self._first_messages(providers)) is not None:
+        if providers.is_early and (first := self._first_messages(providers)) is not None:
             with first.turn(*self._receivers(), self._time_limit(providers)):
                 pass
         return run(self._call(providers, content, deadline, in_thread(host)))
@@ -109,16 +110,18 @@ class Remote:
 
     def _providers(self) -> Providers:
         """Raises NodeNotStarted, NodeStopped and ForkedNodeError."""
-        host = runtime_of(self._node).host
+        host = self._runtime.host
         if host.lifecycle is not Lifecycle.RUNNING:
             raise why_not(require_own_process(host, "call").lifecycle, "call")
-        return service_of(self._node, Providers, Providers)
+        providers: Providers = self._runtime.services.get(Providers) or service_of(self._node, Providers, Providers)
+        return providers
 
     def _first_messages(self, providers: Providers) -> FirstMessages | None:
         """If the node is new, return the object with which the call waits until the present peers are discovered.
         Returns None if the call need not wait."""
-        last_messages, wanted = runtime_of(self._node).last_messages, self._wanted
+        last_messages, wanted = self._runtime.last_messages, self._wanted
         first = last_messages.first_messages()
+        providers.is_early = first is not None
         if first is None or self._to_all:
             return first
         if any(one.uuid == self._node.uuid for one in providers.present(wanted)):
@@ -135,7 +138,7 @@ class Remote:
     def _time_limit(self, providers: Providers) -> TimeLimit:
         # A call to one provider has its own wait for it, which also finds out why there is none.
         return TimeLimit(
-            runtime_of(self._node).host,
+            self._runtime.host,
             self._wanted.name,
             "a provider",
             self._timeout,
@@ -178,19 +181,21 @@ class Remote:
         self, providers: Providers, content: tuple[bytes, ...], deadline: float, new_parker: NewParker
     ) -> Reply:
         """Call one provider after the other, until one of them answers."""
-        calls, wanted, balancer = runtime_of(self._node).calls, self._wanted, providers.balancer
+        calls, wanted, balancer = self._runtime.calls, self._wanted, providers.balancer
         now = calls.host.now
         pause, retries = 0.0, _MAX_RETRIES if self._retry else 0
         tried: list[PeerId] = []
         while True:
             present = providers.present(wanted)
+            is_object = False
             if len(present) != 1 or wanted.is_object or providers.is_object(present[0], wanted.name):
                 present = await providers.choices(wanted, deadline, new_parker)
+                is_object = wanted.is_object or providers.is_object(present[0], wanted.name)
             providers.called.add(wanted.name)
             peer = balancer.choose(wanted, present, tried)
             # Pages and devices take the arguments as they are, and have no use for the names of a stub.
             frames = content if wanted.peer is None or is_node(present[0], calls.host) else content[:1]
-            if is_object := wanted.is_object or providers.is_object(present[0], wanted.name):
+            if is_object:
                 await calls.streams.wait_for_closing(peer, wanted.name, deadline, new_parker)
             try:
                 reply = await balancer.ask(peer, wanted.name, frames, deadline - now(), new_parker, accepts_stream=True)
@@ -232,13 +237,13 @@ class Remote:
 
     def _has_moved(self, guest: GuestId) -> bool:
         """Whether a guest is now connected to another node than ``guest.via``."""
-        present = runtime_of(self._node).host.roster.get(guest)
+        present = self._runtime.host.roster.get(guest)
         return present is not None and present.via != guest.via
 
     async def _call_all(
         self, providers: Providers, content: tuple[bytes, ...], deadline: float, new_parker: NewParker
     ) -> Results[Any]:
-        calls, name = runtime_of(self._node).calls, self._wanted.name
+        calls, name = self._runtime.calls, self._wanted.name
         present = await providers.wait(self._wanted, deadline, new_parker)
         answers = _AllAnswers(calls, present, name, content, deadline - calls.host.now())
         await answers.wait(new_parker)

@@ -80,6 +80,8 @@ class Providers:
         self._runtime, self._host = runtime_of(node), runtime_of(node).host
         self._index = _Index(None, "", {}, {})
         self.balancer = Balancer(runtime_of(node).calls)
+        self.is_early = True
+        """Whether the node may still hold back calls until it has discovered its peers."""
         self.called: set[str] = set()
         """The names for which a call has found a provider."""
 
