@@ -12,6 +12,7 @@ from tests.support.nodes import in_threads, meeting, until
 from tests.support.patience import PATIENCE
 from zyre.engine.receiving import inbox_reader, reading_parker
 from zyre.engine.receiving.intake import Intake
+from zyre.requests import dispatcher
 
 pytestmark = pytest.mark.only_on_linux("lets only the background thread read")
 
@@ -57,6 +58,34 @@ def test_a_function_that_blocks_the_reading_thread_holds_up_no_other(long_readin
         lambda: alice.request(bob, "scan"), lambda: has_begun.wait(PATIENCE) and alice.request(bob, "halt")
     )
     assert scan.text == "True"
+
+
+def burst(alice, bob, *contents):
+    """Requests to the service "work" that bob reads together."""
+    bob.join("WORK")
+    until(lambda: bob in alice.peers_in("WORK"))
+    with bob._host.sending._lock:
+        asked = [alice.ask("WORK", "work", content, timeout=PATIENCE) for content in contents]
+    return [answers.all()[0].text for answers in asked]
+
+
+def test_a_quick_function_that_blocks_in_a_burst_holds_up_no_other_call(long_reading, pair, monkeypatch):
+    alice, bob = pair
+    monkeypatch.setattr(dispatcher, "_MAX_QUICK_SECONDS", PATIENCE)
+    monkeypatch.setattr(
+        dispatcher.Calls, "_check", lambda calls, elapsed: None
+    )  # the watchdog would start threads, too
+    barrier = threading.Barrier(4, timeout=PATIENCE)
+    bob.service("work")(lambda request: str(barrier.wait()) if request.text == "meet" else "quick")
+    for _ in range(5):
+        assert sorted(burst(alice, bob, *["quick"] * 8, *["meet"] * 4)) == [*"0123", *["quick"] * 8]
+
+
+def test_the_background_thread_reads_again_after_a_burst(pair):
+    alice, bob = pair
+    in_threads(*[lambda: [alice.request(bob, "echo") for _ in range(100)]] * 8)
+    bob.join("LATER")
+    until(lambda: bob in alice.peers_in("LATER"))
 
 
 def test_a_caller_that_does_something_else_still_answers(long_reading, pair):

@@ -565,6 +565,11 @@ class Host(ABC):
         """Like ``new_parker``, for a thread that expects a message soon. It may read the network while it waits."""
         return self.new_parker()
 
+    def extend_burst(self, after_burst: Callable[[], object]) -> None:
+        """Note that several requests or replies have arrived together. ``after_burst`` is called in the background when
+        that has not happened for a moment. The caller may hold the node's lock."""
+        self.call_soon(after_burst)
+
     def read_now(self) -> Event | None:
         """For a task that waits for an event: receive the messages that have already arrived, and return the next
         event. Returns None if there is none, or if the event loop of the task cannot read the network."""

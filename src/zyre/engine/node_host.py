@@ -290,7 +290,7 @@ class NodeHost(Host):
         """Collect the timers of this node and its parts. ``start`` registers them with the engine."""
         self._closing = EngineAlarm(self._close)
         """Retries closing the sockets if a thread was still reading them."""
-        self._alarms = [self._alarm, self._closing, *self._alarms_of_parts()]
+        self._alarms = [self._alarm, self._closing, self.event_reader.burst_alarm, *self._alarms_of_parts()]
 
     def _alarms_of_parts(self) -> list[EngineAlarm]:
         timed = (self._backpressure, self.event_reader, self._beacon_reception, self.sending, self._redirects)
@@ -809,6 +809,9 @@ class NodeHost(Host):
 
     def new_reading_parker(self) -> Parker:
         return self.new_parker() if self.event_reader.is_crowded else ReadingParker(self.event_reader)
+
+    def extend_burst(self, after_burst: Callable[[], object]) -> None:
+        self.event_reader.extend_burst(after_burst)
 
     def spawn(self, job: Callable[[], object]) -> bool:
         return spawn(job)

@@ -98,6 +98,9 @@ _MAX_REMEMBERED_REPLIES: Final = 256
 #: Maximum number of frames in a reliable message.
 _MAX_RELIABLE_FRAMES: Final = 65535
 
+#: A function counts as quick if its last call took at most this many seconds. Waking a thread would take as long.
+_MAX_QUICK_SECONDS: Final = 0.0001
+
 _STOPPING: Final = "is stopping"
 #: The ``kind`` of the ServiceError that a caller with another protocol gets.
 _OTHER_PROTOCOL: Final = "OtherProtocol"
@@ -154,6 +157,9 @@ class Calls:
         """Whether a worker thread has been woken or started, but has not yet checked for work. No further worker is
         woken in that time. Each worker that takes a request wakes the next one if needed, so a burst of quick requests
         uses only a few threads."""
+        self._is_burst = False
+        """Whether requests or replies are arriving several at a time. A worker that takes a request for a quick
+        function then wakes no other one. If it blocks after all, the next read or the burst's end does."""
         self._is_refusing = False
         """Whether a worker thread is sending refusals. That thread also sends any that are added before it has
         finished, so no second thread is needed."""
@@ -412,7 +418,20 @@ class Calls:
             elif isinstance(event, Leave):
                 self._on_gone(event.peer, event.group)
             kept.append(event)
+        if len(events) > len(kept) + 1 and (self._has_thread_services or self.runner is None):
+            self._extend_burst()
         return kept
+
+    def _extend_burst(self) -> None:
+        with self._mutex:
+            self._is_burst = True
+            self._call_worker_if_needed()
+        self.host.extend_burst(self._end_burst)
+
+    def _end_burst(self) -> None:
+        with self._mutex:
+            self._is_burst = False
+            self._call_worker_if_needed()
 
     def _on_message(self, event: Whisper | Shout) -> None:
         try:
@@ -663,7 +682,8 @@ class Calls:
                     parker = self.host.new_reading_parker()
                     self._idle.append(parker)
                     break
-                self._call_worker_if_needed()
+                if not (self._is_burst and job is not None and job.queue.is_quick):
+                    self._call_worker_if_needed()
             if job is None:
                 self._refuse()
             else:
@@ -693,10 +713,11 @@ class Calls:
             del self.replying[job]
 
     def _reply(self, job: Job) -> None:
-        outcome = "failed"
+        outcome, began, job.queue.is_quick = "failed", self.host.now(), False
         try:
             with serving(job.request, job.trace):
                 result = job.service.function(job.request)
+            job.queue.is_quick = self.host.now() <= began + _MAX_QUICK_SECONDS
             content = self.answer(job, result)
             outcome = "served"
         except ThreadKilled:

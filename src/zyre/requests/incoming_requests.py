@@ -46,10 +46,14 @@ class Service(NamedTuple):
 class ServiceQueue:
     """The open requests for one service name. The queue survives when the program replaces the service's function."""
 
-    __slots__ = ("size_bytes", "of_peer", "resting", "resuming", "running", "service", "stuck", "threads", "waiting")
+    __slots__ = (
+        "is_quick", "size_bytes", "of_peer", "resting", "resuming", "running", "service", "stuck", "threads", "waiting",
+    )  # fmt: skip
 
     def __init__(self, service: Service) -> None:
         self.service = service
+        self.is_quick = False
+        """Whether the last call of a plain function has returned at once."""
         self.waiting: dict[Job, None] = {}
         """The requests that have not begun, in the order of their arrival."""
         self.running: set[Job] = set()

@@ -19,7 +19,7 @@ until nothing has been read for a whole lease. If a program waits in some other 
 stream, it can't read the socket, and the background thread takes over at once.
 
 A thread that waits for a request or a reply gets no lease (see ``read_until``), because it may run a slow function
-next, which must not delay other messages.
+next, which must not delay other messages. Only in a burst of calls does the background thread stay away, for 2 ms.
 """
 
 from __future__ import annotations
@@ -63,6 +63,8 @@ _SKIPPED_SPECULATIVE_READS = 16
 #: How many messages in a row a task may get by busy polling (``DirectLinks.busy_poll``) before it has to yield to the
 #: event loop, so that other tasks can run.
 _MAX_BUSY_POLLS_IN_A_ROW = 4
+#: A burst of calls ends if for this many seconds no read has returned several of them.
+_BURST_SECONDS = 0.002
 #: Maximum timeout of one ``poll`` call, in milliseconds. A longer wait takes several calls.
 _MAX_POLL_TIMEOUT_MS = 3_600_000
 
@@ -91,6 +93,8 @@ class InboxReader:
     ) -> None:
         self.reading = threading.Lock()
         self.alarm = EngineAlarm(self._on_lease_over)
+        self.burst_alarm = EngineAlarm(self._on_burst_over)
+        self._after_burst: Callable[[], object] | None = None
         self._before_wait = before_wait
         self._direct_links = direct_links
         self._engine: Engine
@@ -238,6 +242,12 @@ class InboxReader:
         else:
             self._lease = _INITIAL_LEASE_SECONDS
             self._return_to_engine()
+
+    def _on_burst_over(self) -> None:
+        if self._open:
+            self._engine.resume(self._descriptor)
+        if self._after_burst is not None:
+            self._after_burst()
 
     def _on_pause(self) -> None:
         if self._engine_paused:
@@ -549,8 +559,8 @@ class InboxReader:
     def read_until(self, parker: ReadingParker, deadline: float) -> None:
         """Read the socket in the calling thread until ``parker`` is woken, or until ``deadline``.
 
-        The background thread stays away from the socket only during this call, and takes over again right after it.
-        Returns at once if this thread can't read, or if another thread or an event loop is reading.
+        The background thread stays away from the socket during this call, and takes over right after it, or else at the
+        end of the burst. Returns at once if this thread can't read, or if another thread or an event loop is reading.
         """
         links = self._direct_links
         if links is None or self.is_crowded or self._loop_reader is not None:
@@ -571,7 +581,7 @@ class InboxReader:
                     self._clear_signal()
                     self._read(self._batch)
         finally:
-            if self._open:
+            if self._open and (self.burst_alarm.deadline == NEVER or not parker.is_woken):
                 self._engine.resume(self._descriptor)
             self._leader = 0
             self.reading.release()
@@ -582,6 +592,12 @@ class InboxReader:
                 self._begin_lease(is_shared=self.is_shared)
             elif links.inbox_is_ready:
                 self._engine.call_soon(self._read_again)
+
+    def extend_burst(self, after_burst: Callable[[], object]) -> None:
+        """See ``Host.extend_burst``. One of the threads with calls will read again in a moment, and the background
+        thread would only compete with them for the GIL."""
+        self._after_burst = after_burst
+        self.burst_alarm.set(clock.now() + _BURST_SECONDS)
 
     def interrupt(self, thread: int) -> None:
         """Wake a thread if it is waiting for the socket."""
