@@ -249,7 +249,10 @@ class OutgoingStream:
     def collect(self, frames: tuple[bytes, ...]) -> bool:
         """Accept an item for a later message, if the generator is fast. Otherwise return False."""
         before, self._item_at = self._item_at, self._calls.host.now()
-        self._quick_items = self._quick_items + 1 if self._item_at <= before + _MAX_GAP_SECONDS else 0
+        if self._item_at <= before + _MAX_GAP_SECONDS:
+            self._quick_items += 1
+        else:  # a long run goes on after one gap, such as a wait for credit
+            self._quick_items = _ITEMS_TO_COLLECT - 1 if self._quick_items > 2 * _ITEMS_TO_COLLECT else 0
         if not self._collects or self._quick_items < _ITEMS_TO_COLLECT:
             return False
         if len(frames[0]) > _MAX_COLLECTED_BYTES or len(self._unsent) >= _MAX_COLLECTED_ITEMS - 1:
