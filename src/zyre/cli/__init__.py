@@ -21,7 +21,7 @@ import zyre
 from zyre.cli.command_list import COMMANDS, HEADINGS, READY_PAGES
 from zyre.cli.common.errors_and_exit_codes import EPILOG, ExitCode, exit_codes
 from zyre.cli.common.terminal import guard_streams, say
-from zyre.process.garbage_collection import without_collections
+from zyre.process.garbage_collection import skip_last_collections, without_collections
 from zyre.process.repeated_signals import report_again
 from zyre.process.switch import claim_process
 from zyre.support.plain_text import safe_join
@@ -141,6 +141,7 @@ def main() -> None:
     """Entry point of the command. After SIGTERM, or when the terminal is closed (SIGHUP), it cleans up as after
     Ctrl-C."""
     claim_process()
+    skip_last_collections()
     sys.unraisablehook = _repeat_signal
     # The launcher ``zyre_command`` has set a SIGINT handler for the start. From here on, Ctrl-C must raise
     # KeyboardInterrupt.

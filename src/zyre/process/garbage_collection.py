@@ -4,11 +4,12 @@ library inside a user's program.
 
 from __future__ import annotations
 
+import atexit
 import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-__all__ = ["without_collections"]
+__all__ = ["skip_last_collections", "without_collections"]
 
 
 @contextmanager
@@ -24,3 +25,9 @@ def without_collections(is_needed: bool = True) -> Iterator[None]:
         yield
     finally:
         gc.enable()
+
+
+def skip_last_collections() -> None:
+    """Let the interpreter end without searching for cycles, which takes a sixth of a short command's time. Objects in
+    cycles are then not finalized, so all files must be closed explicitly."""
+    atexit.register(gc.freeze)

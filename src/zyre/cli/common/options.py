@@ -6,6 +6,7 @@ import functools
 import os
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from importlib import import_module
 from pathlib import Path
 from typing import Any, TypeAlias
 
@@ -17,6 +18,7 @@ from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.output import make_output
 from zyre.cli.common.terminal import warn
 from zyre.config import DISCOVERY_PORT
+from zyre.process.garbage_collection import without_collections
 from zyre.services.runtime import runtime_of
 from zyre.support.default_names import default_node_name
 from zyre.support.disk.textfiles import user_path
@@ -201,6 +203,8 @@ class NodeSettings:
             raise click.UsageError("--open runs a node without keys: leave out --certificate and --membership")
         # Nodes of other commands add this header themselves, with a flag that says that they may keep running.
         trigger = command in _SHORT_COMMANDS and from_environment("ZYRE_TRIGGER")
+        with without_collections():
+            import_module("zyre.engine.factory")  # the hundreds of modules that the first node loads
         node = zyre.Node(
             self.name or default_node_name(command),
             uuid=uuid,
