@@ -93,6 +93,6 @@ class Copier:
             object.__setattr__(record, field.name, self.copy(getattr(value, field.name)))
         if not _may_derive_from(kind):
             self.is_read_only = False
-        elif not kind.__dataclass_params__.frozen:  # type: ignore[attr-defined]
+        elif not value.__dataclass_params__.frozen:
             object.__setattr__(record, "__class__", _read_only_dataclass(kind))
         return record
