@@ -11,7 +11,7 @@ import pytest
 import zyre
 from tests.support import loops
 from tests.support.loops import LOOPS
-from tests.support.nodes import in_threads, maker, meeting, until
+from tests.support.nodes import expect, in_threads, maker, meeting, until
 from tests.support.patience import PATIENCE
 
 
@@ -178,3 +178,15 @@ def test_each_of_ten_thousand_subscriptions_gets_its_value(form):
         for number in range(10_000):
             sensor.publish(form.format(number).replace("*", "x"), number)
         assert [one.get(PATIENCE).value for one in subscriptions] == list(range(10_000))
+
+
+def test_values_that_arrive_together_reach_a_subscription_and_a_member_past_an_unfit_one():
+    frames = [b"1", b"22", b'"three"', b"4"]
+    with meeting("sensor", "display", groups=["t"]) as (sensor, display):
+        display.function(abs)
+        numbers = display.subscribe("t", int)
+        sensor.shout_many("t", frames)
+        messages = [numbers.get(PATIENCE) for _ in range(3)]
+        assert [(one.topic, one.value, one.sender) for one in messages] == [("t", n, "sensor") for n in (1, 22, 4)]
+        assert numbers.rejected == 1
+        assert [expect(display, zyre.Shout).content for _ in frames] == list(zip(frames))

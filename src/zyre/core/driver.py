@@ -56,7 +56,6 @@ from zyre.core.effects import (
 )
 from zyre.core.host import SendBatch
 from zyre.core.lossless.entry import bundle_entry
-from zyre.core.messaging.bundles import expand
 from zyre.core.messaging.outcome import BEST_EFFORT, Care, Outcome
 from zyre.core.newest.subscription import NewestSubscription
 from zyre.core.newest.wire import is_skippable
@@ -835,7 +834,7 @@ class Driver:
         self.flooded = None
         events = self._take_events()
         if self.subscriptions.subscribers:
-            self.subscriptions.notify(expand(events))
+            self.subscriptions.notify(events)
         if self._dispatch.has_service_messages:
             events = self._dispatch.without_service_messages(events)
         self._deliver(events)

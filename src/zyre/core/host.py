@@ -151,8 +151,9 @@ class Interceptor(Protocol):
     """Filters new events: takes those that a component of the node handles itself, and leaves the others to the
     application."""
 
-    def take(self, events: list[Event]) -> list[Event]:
-        """Return the events for the application. Called with the node's lock held, so it must neither wait nor send."""
+    def take(self, events: list[Any]) -> list[Any]:
+        """Return the events for the application. A ReceivedBundle may stand for several, in both lists. Called with the
+        node's lock held, so it must neither wait nor send."""
 
     def ended(self, defect: BaseException | None) -> None:
         """Called when the node has stopped. ``defect`` is the exception that broke the node, if there is one."""

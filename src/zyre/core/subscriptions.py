@@ -11,16 +11,17 @@ import weakref
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
+from zyre.core.messaging.bundles import expand
+
 if TYPE_CHECKING:
     from zyre.core.host import Interceptor
-    from zyre.events import Event
 
 __all__ = ["Subscriber", "Subscriptions", "chained"]
 
 
 class Subscriber[T](Protocol):
     """Gets all events of a node. Its methods are called with the node's lock held, so they must neither wait nor
-    send."""
+    send. If it has a true attribute ``ignores_shouts``, it may get a ReceivedBundle in place of many shouts."""
 
     def begin(self, answer: T) -> None:
         """Called once, with the result of the subscriber's query. All later events are then passed to ``on_events``."""
@@ -54,7 +55,7 @@ class Subscriptions:
     def notify(self, events: Sequence[Any]) -> None:
         for ref in self.subscribers:
             if (subscriber := ref()) is not None:
-                subscriber.on_events(list(events))
+                subscriber.on_events(expand(events, getattr(subscriber, "ignores_shouts", False)))
 
     def end(self, defect: BaseException | None) -> None:
         subscribers, self.subscribers = self.subscribers, ()
@@ -72,7 +73,7 @@ class _Chain:
     def __init__(self, first: Interceptor, second: Interceptor) -> None:
         self._first, self._second = first, second
 
-    def take(self, events: list[Event]) -> list[Event]:
+    def take(self, events: list[Any]) -> list[Any]:
         rest = self._first.take(events)
         return rest and self._second.take(rest)
 

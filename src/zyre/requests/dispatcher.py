@@ -25,10 +25,11 @@ from typing import TYPE_CHECKING, Any, Final
 from zyre.config import Limits
 from zyre.core.effects import ReportRefusal
 from zyre.core.host import Closed, Host, Parker, ThreadKilled, Waker, why_ended
+from zyre.core.messaging.bundles import ReceivedBundle
 from zyre.core.messaging.outcome import Outcome
 from zyre.engine.pairing.advice import remedy_for
 from zyre.errors import DecodeError, ForkedNodeError, InvalidConfig, NodeStopped, NoSuchService, ServiceError, ZyreError
-from zyre.events import Enter, Event, Exit, Leave, Shout, Whisper
+from zyre.events import Enter, Exit, Leave, Shout, Whisper
 from zyre.identity import NamedPeer, PeerId
 from zyre.large_content import frames_of
 from zyre.payload import Codec, codec_of, encode_frames, encode_objects
@@ -400,15 +401,18 @@ class Calls:
 
     # -- incoming events, handled under the node's lock ------------------------------------------------------------
 
-    def take(self, events: list[Event]) -> list[Event]:
+    def take(self, events: list[Any]) -> list[Any]:
         """Handle the requests and replies among new events, and return the other events for the application."""
-        kept = []
+        kept: list[Any] = []
         for event in events:
             if isinstance(event, (Whisper, Shout)):
                 frames = frames_of(event)
                 if frames and frames[0][:_MAGIC_SIZE] == MAGIC:
                     self._on_message(event)
                     continue
+            elif type(event) is ReceivedBundle and event.may_contain(MAGIC):
+                kept += self.take(event.all_events())
+                continue
             elif isinstance(event, Enter):
                 self._silent.discard(event.peer)
             elif isinstance(event, Exit):

@@ -72,6 +72,8 @@ class Runner[M: ServiceMachine]:
     """Runs the state machine of a service. A lock ensures that only one thread uses the machine at a time. ``after`` is
     called each time the machine has processed something, while the lock is held."""
 
+    ignores_shouts = True
+
     def __init__(self, host: Host, machine: M, after: Callable[[float], None] | None = None) -> None:
         self._host = host
         self._machine = machine

@@ -3,26 +3,46 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from itertools import count
-from typing import Final, NamedTuple
+from itertools import count, repeat
+from typing import Any, Final, NamedTuple
 
 from zyre.config import Limits
 from zyre.core.lossless.entry import MESSAGE_OVERHEAD_BYTES
-from zyre.events import Shout
+from zyre.core.messaging.bundles import ReceivedBundle
+from zyre.events import Shout, new_shout
 from zyre.identity import PeerId
 
-__all__ = ["Backlog", "Batch", "Loss"]
+__all__ = ["Backlog", "Batch", "BundledShouts", "Loss"]
 
 #: Publishers are asked to wait while the queue is above this fraction of its limits.
 _HIGH_WATER_MARK: Final = 0.5
 
 
+class BundledShouts(Sequence[Shout]):
+    """The shouts of a bundle, which have one frame each. Most of them are decoded without ever becoming an event."""
+
+    __slots__ = ("_name", "_peer", "frames", "topic")
+
+    def __init__(self, received: ReceivedBundle) -> None:
+        self._peer, self._name, self.topic = received.peer, received.name, received.bundle.group
+        self.frames = [frame for (frame,) in received.bundle.contents()]
+
+    def __len__(self) -> int:
+        return len(self.frames)
+
+    def __getitem__(self, index: Any) -> Any:
+        return list(map(self._event, self.frames[index])) if type(index) is slice else self._event(self.frames[index])
+
+    def _event(self, frame: bytes) -> Shout:
+        return new_shout(self._peer, self._name, self.topic, (frame,))
+
+
 class Batch(NamedTuple):
     """Shouts of one sender that have arrived together."""
 
-    shouts: list[Shout]
+    shouts: Sequence[Shout]
     size_bytes: int
     sender_waits: bool = False
     """Whether the sender can be asked to wait."""
@@ -34,6 +54,15 @@ class Batch(NamedTuple):
     def latest(self) -> Iterable[Shout]:
         """The last shout to each topic."""
         return {shout.group: shout for shout in self.shouts}.values() if self.is_mixed else self.shouts[-1:]
+
+    def columns(self) -> tuple[Iterable[str], list[bytes]] | None:
+        """Return the topics and the frames, if there are several shouts with one frame each."""
+        shouts = self.shouts
+        if isinstance(shouts, BundledShouts):
+            return repeat(shouts.topic), shouts.frames
+        if len(shouts) > 1 and set(map(len, contents := [shout.content for shout in shouts])) == {1}:
+            return [shout.group for shout in shouts], [frame for (frame,) in contents]
+        return None
 
 
 @dataclass(slots=True)

@@ -38,6 +38,8 @@ class GuestSubscribers:
     """Calls ``on_subscription`` with a guest and a topic or pattern, whenever that guest may lack the values for it.
     Implements ``Subscriber``, so all methods run with the node's lock held."""
 
+    ignores_shouts = True
+
     def __init__(self, table: GuestTable, on_subscription: Callable[[PeerId, str], None]) -> None:
         self._table, self._on_subscription = table, on_subscription
         self._patterns: dict[PeerId, frozenset[str]] = {}

@@ -6,7 +6,6 @@ import logging
 from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import repeat
-from operator import attrgetter, itemgetter
 from typing import Any, Final
 
 from msgspec import Struct
@@ -37,10 +36,6 @@ _MAX_WARNINGS: Final = 10
 _MAX_TOPICS: Final = 100_000
 #: To detect a duplicate value cheaply, only its size and this many of its first bytes are hashed.
 _SAMPLE_BYTES: Final = 4096
-
-_CONTENT: Final = attrgetter("content")
-_TOPIC: Final = attrgetter("group")
-_FIRST: Final = itemgetter(0)
 
 _log = logging.getLogger("zyre")
 
@@ -282,14 +277,10 @@ class Reader(Feed[Any]):
         name, peer, is_retained = batch.shouts[0].name, batch.shouts[0].peer, batch.is_retained
         annotation, yields_values, shouts = self.annotation, self.yields_values, batch.shouts
         items: list[Any] = []
-        if (
-            annotation is not bytes
-            and len(shouts) > 1
-            and set(map(len, contents := list(map(_CONTENT, shouts)))) == {1}
-        ):
-            items = parse_all(list(map(_FIRST, contents)), annotation)
+        if annotation is not bytes and (columns := batch.columns()) is not None:
+            items = parse_all(columns[1], annotation)
             if not yields_values:
-                items = list(map(Message, map(_TOPIC, shouts), items, repeat(name), repeat(peer), repeat(is_retained)))
+                items = list(map(Message, columns[0], items, repeat(name), repeat(peer), repeat(is_retained)))
         for shout in shouts[len(items) :]:
             try:
                 value = _bytes_of(shout.content) if annotation is bytes else from_frames(shout.content, annotation)

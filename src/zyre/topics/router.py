@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import chain, compress, groupby
 from operator import attrgetter, itemgetter
@@ -13,6 +13,7 @@ from zyre import large_content
 from zyre.core.guests.retained import far_publishers
 from zyre.core.host import Closed, why_ended
 from zyre.core.lossless.entry import MESSAGE_OVERHEAD_BYTES
+from zyre.core.messaging.bundles import ReceivedBundle
 from zyre.core.states import READY
 from zyre.events import DurableShout, Enter, Event, Exit, Gap, Shout, Updated
 from zyre.identity import PeerId
@@ -22,7 +23,7 @@ from zyre.roster import Peer
 from zyre.services.interests import follow
 from zyre.services.runtime import ServiceNode, runtime_of, service_of
 from zyre.support.patterns import has_wildcard
-from zyre.topics.backlog import Batch, Loss
+from zyre.topics.backlog import Batch, BundledShouts, Loss
 from zyre.topics.backpressure import Brake
 from zyre.topics.reader import Reader
 from zyre.topics.retained import Retained
@@ -118,17 +119,29 @@ class Router:
 
     # -- events of the node, with its lock held ----------------------------------------------------------------------
 
-    def take(self, events: list[Event]) -> list[Event]:
+    def take(self, events: list[Any]) -> list[Any]:
         """Queue the subscribed shouts, and return the events that the program must get."""
         rest: list[Any] = []
         for kind, alike in groupby(events, type):
             # Durable shouts stay in the event queue, because a program acknowledges them by reading the next event.
             if issubclass(kind, Shout) and kind is not DurableShout:
                 for _, shouts in groupby(alike, _SENDER):
-                    rest += self._route_all(list(shouts))  # type: ignore[arg-type]
+                    rest += self._route_all(list(shouts))
+            elif kind is ReceivedBundle:
+                rest += chain.from_iterable(map(self._route_bundle, alike))
             else:
                 rest += map(self._note, alike)
         return rest
+
+    def _route_bundle(self, received: ReceivedBundle) -> Iterable[object]:
+        """Like ``_route``, but usually without creating an event for each message."""
+        topic = received.bundle.group
+        if not topic or not ((readers := self.routes[topic]) or self.routes.was_subscribed(topic)):
+            return (received,)
+        if received.bundle.frames != 1 or received.may_contain(MAGIC):
+            return self.take(received.all_events())
+        batch = self._queue(BundledShouts(received), received.size_bytes, readers, is_mixed=False)
+        return (received,) if self._is_event(batch, is_subscribed=bool(readers)) else ()
 
     def _route_all(self, shouts: list[Shout]) -> Iterable[Shout]:
         """Like ``_route``, for shouts to any topics."""
@@ -145,13 +158,11 @@ class Router:
                 wanted[reader].add(topic)
         for reader, selection in wanted.items():
             chosen = list(map(selection.__contains__, map(_TOPIC, shouts)))
-            self._queue(list(compress(shouts, chosen)), list(compress(contents, chosen)), (reader,), is_mixed=True)
+            self._queue(list(compress(shouts, chosen)), _size_of(compress(contents, chosen)), (reader,), is_mixed=True)
         return ()
 
-    def _queue(
-        self, shouts: list[Shout], contents: list[large_content.Frames], readers: Iterable[Reader], *, is_mixed: bool
-    ) -> Batch:
-        size_bytes = sum(map(len, chain.from_iterable(contents))) + MESSAGE_OVERHEAD_BYTES * len(shouts)
+    def _queue(self, shouts: Sequence[Shout], frame_bytes: int, readers: Iterable[Reader], *, is_mixed: bool) -> Batch:
+        size_bytes = frame_bytes + MESSAGE_OVERHEAD_BYTES * len(shouts)
         record = self._host.machine.directory.by_id.get(peer := shouts[0].peer)
         batch = Batch(shouts, size_bytes, record is not None and bool(record.extensions), is_mixed=is_mixed)
         for reader in readers:
@@ -172,7 +183,7 @@ class Router:
             if len(shouts) == 1:
                 return shouts
             return [event for shout in shouts for event in self._route([shout])]
-        batch = self._queue(shouts, contents, readers, is_mixed=False)
+        batch = self._queue(shouts, _size_of(contents), readers, is_mixed=False)
         return shouts if self._is_event(batch, is_subscribed=bool(readers)) else ()
 
     def _is_event(self, batch: Batch, *, is_subscribed: bool) -> bool:
@@ -288,6 +299,10 @@ def _warn_of_protocol(reader: Reader, peer: Peer) -> None:
 def _contents_of(shouts: list[Shout]) -> list[large_content.Frames]:
     """The frames of shouts that have the same class. Large frames are not copied."""
     return list(map(_FRAMES if type(shouts[0]) is large_content.Shout else _CONTENT, shouts))
+
+
+def _size_of(contents: Iterable[large_content.Frames]) -> int:
+    return sum(map(len, chain.from_iterable(contents)))
 
 
 def _has_request(contents: list[large_content.Frames]) -> bool:

@@ -215,6 +215,10 @@ class ReceivedBundle:
     def size_bytes(self) -> int:
         return len(self.bundle.body)
 
+    def may_contain(self, part: bytes) -> bool:
+        """False if no message has these bytes. This is much quicker than a look at each message."""
+        return self.bundle.has_views or part in self.bundle.body
+
     def open(self) -> tuple[Iterator[Event], Iterator[object]]:
         """Return two iterators. The first yields the events. The second tells, through its length hint, how many events
         remain.
@@ -279,11 +283,11 @@ def _blank_of(kind: type) -> type:
 _BlankLargeWhisper, _BlankLargeShout = map(_blank_of, large_content.LARGE)
 
 
-def expand(items: Iterable[Any]) -> list[Event]:
+def expand(items: Iterable[Any], only_whispers: bool = False) -> list[Event]:
     """Replace each ReceivedBundle in a list of events by the events of its messages."""
     events: list[Event] = []
     for item in items:
-        if type(item) is ReceivedBundle:
+        if type(item) is ReceivedBundle and not (only_whispers and item.bundle.group):
             events += item.all_events()
         else:
             events.append(item)

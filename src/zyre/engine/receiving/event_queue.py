@@ -232,7 +232,7 @@ class EventQueue:
         """Add events in order. While ``dropping`` is set, messages beyond the limits are dropped and counted."""
         if self.held is not None:
             self._add_due(self.held)
-        if self.interceptor is not None and not (items := self.interceptor.take(expand(items))):
+        if self.interceptor is not None and not (items := self.interceptor.take(items)):
             return
         if self.newest is not None:
             self._put_newest(self.newest, items)

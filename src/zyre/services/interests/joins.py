@@ -42,6 +42,8 @@ _log = logging.getLogger("zyre")
 class Joins:
     """The groups that one node has joined for its patterns. The node's lock guards all attributes."""
 
+    ignores_shouts = True
+
     def __init__(self, host: Host, limits: Limits) -> None:
         self._host, self._limits = host, limits
         self._names: set[str] = set()
