@@ -146,3 +146,21 @@ def test_a_peer_chooses_no_foreign_class_and_hides_no_method():
 def test_what_cannot_be_rebuilt_is_refused_at_once(lan, raises):
     with pytest.raises(zyre.InvalidType, match="raises="):
         lan.node("till").remote(order, raises=raises)
+
+
+@pytest.mark.parametrize("is_job", [False, True])
+def test_a_caller_that_is_not_paired_gets_the_attributes_of_own_classes_only(lan, is_job):
+    shop, friend = lan.node("shop"), lan.node("friend", paired_for=["order"])
+    shop.function(order)
+
+    def call(item):
+        if is_job:
+            return friend.jobs(order, raises=(OSError, SoldOut)).put(item).result(60)
+        return friend.remote(order, raises=(OSError, SoldOut))(item)
+
+    with pytest.raises(SoldOut) as own:
+        call("pie")
+    assert own.value.until == DAY
+    with pytest.raises(FileNotFoundError, match="gone") as foreign:
+        call("file")
+    assert (foreign.value.errno, foreign.value.filename) == (None, None)

@@ -26,7 +26,9 @@ from zyre.functions.wire import (
     check_function,
     decode_names,
 )
+from zyre.identity import PeerId
 from zyre.requests.admission import CLOSED
+from zyre.requests.nested_requests import current_call
 from zyre.requests.values import Failure, Request, RunStep
 from zyre.roster import Peer
 from zyre.services.knocking import knocking_of
@@ -34,7 +36,7 @@ from zyre.services.runtime import Runtime
 from zyre.support.plain_text import text_of
 from zyre.support.system.definitions import Definition
 
-__all__ = ["Function", "Offered", "Offers"]
+__all__ = ["FOR_STRANGER", "Function", "Offered", "Offers"]
 
 #: If a node stops within this many seconds after offering a function, and was never called, the program has probably
 #: forgotten ``node.run()``, and gets a warning.
@@ -45,6 +47,9 @@ _EARLY_STOP_SECONDS: Final = 1.0
 _DRAIN_DELAY: Final = 0.1
 #: A stopping node drains its calls in this way only if a peer has called it within this many seconds.
 _RECENT_CALL_SECONDS: Final = 1.0
+
+#: The header of a call with which a node does the job of a peer that is not paired.
+FOR_STRANGER: Final = "zyre-for-stranger"
 
 _log = logging.getLogger("zyre")
 
@@ -140,9 +145,11 @@ class Function:
             return
         details, lines = b"", []
         if len(request.content) == 2 and (expected := decode_names(request.content[1]).raises):
-            from zyre.functions.own_exceptions import details_of
+            from zyre.functions.own_exceptions import details_of, is_from_library
 
-            details = details_of(error, expected)
+            module = getattr(self.function, "__module__", None) or ""
+            is_private = is_from_library(error, module) and not self._offers.is_from_paired(request)
+            details = details_of(error, expected, room=0) if is_private else details_of(error, expected)
         if self._sends_traceback and not details:
             with suppress(Exception):  # ``logging`` raises ValueError if the function has closed standard error
                 _log.error("service %r raised an exception, called by %s", self.name, request.name, exc_info=error)
@@ -258,6 +265,16 @@ class Offers:
         self._was_called = True
         if request.peer != self._host.machine.identity:
             self._last_call_of_peer = self._host.now()
+
+    def is_paired(self, peer: PeerId) -> bool:
+        """Whether a peer is this node, or is admitted to all of it."""
+        machine, caller = self._host.machine, self.runtime.calls.find_caller(peer)
+        return peer == machine.identity or (caller is not None and machine.trust.admits(caller))
+
+    def is_from_paired(self, request: Request) -> bool:
+        """Like ``is_paired``, for the origin of the request that this thread or task serves."""
+        current = current_call.get()
+        return self.is_paired(request.peer) and not (current is not None and FOR_STRANGER in current[1].trace)
 
     def _hides_functions(self, caller: Peer) -> bool:
         return not all(self.runtime.calls.serves(caller, name) for name in list(self._functions))

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from zyre.conversion import UnsendableValue
 from zyre.errors import InvalidConfig, NodeStopped, ServiceError
-from zyre.functions.offering import Offers
+from zyre.functions.offering import FOR_STRANGER, Offers
 from zyre.functions.wire import WRONG_ARGUMENTS
 from zyre.jobs.contents import pack_values
 from zyre.jobs.function_groups import group_of
@@ -113,6 +113,8 @@ class _Worker:
     def _call(self, job: Job) -> None:
         calls = self._calls
         inquiry = self._running[job] = calls.open(self._function)
+        if not self._offers.is_paired(job.peer):
+            inquiry.headers = {**inquiry.headers, FOR_STRANGER: "1"}
         self._signals[job] = count_end_signals()
         called[calls.identity, inquiry.id] = job
         calls.park(inquiry, 0, self._group.arrived.ring)
