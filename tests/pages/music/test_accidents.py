@@ -45,6 +45,7 @@ def test_turns_rights_and_the_trash_survive_a_crash_and_no_tap_hits_another_song
     web("music", "--silent", "--http", host.http)
     for phone in (mia, ben):
         phone.until("document.querySelector('.notice').hidden")
+    mia.until("!document.querySelector('.toast')")  # after a quick restart, the "Undo" of C still covers a row
     with timers_held(mia):
         mia.tap("Remove D")
         double_tap(mia, ".toast button", f"{TITLES} === 'BYD'")
