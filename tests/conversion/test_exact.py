@@ -1,7 +1,8 @@
 """The quick way for values with exactly their declared types gives the frames of the general way."""
 
-from dataclasses import dataclass, field
+from dataclasses import InitVar, dataclass, field
 from datetime import UTC, datetime
+from decimal import Decimal
 from enum import Enum
 from typing import Annotated, Any, Literal
 
@@ -10,7 +11,7 @@ import pytest
 
 import zyre
 from tests.conversion.generated import Generator
-from zyre.conversion import frames, parse_all, to_frames
+from zyre.conversion import frames, from_frames, parse_all, to_frames
 from zyre.conversion.exact import exact_writer
 
 
@@ -60,6 +61,37 @@ class Line(pydantic.BaseModel):
 )
 def test_usual_values_take_the_quick_way(value, annotation):
     assert exact_writer(annotation)(value) is not None
+
+
+@dataclass
+class Sale:
+    price: Decimal
+
+
+@dataclass
+class Refund(Sale):
+    reason: str = ""
+
+
+@pytest.mark.parametrize("value", [Sale(Decimal("1.50")), Refund(Decimal(2)), Pump(), None])
+def test_a_member_of_a_union_of_classes_takes_the_quick_way_and_keeps_its_class(value):
+    union = Sale | Refund | Pump | None
+    assert repr(from_frames([exact_writer(union)(value)], union)) == repr(value)
+
+
+def test_a_class_that_no_receiver_could_build_is_refused():
+    @dataclass
+    class Login:
+        price: Decimal
+        password: InitVar[str]
+
+    with pytest.raises(zyre.InvalidPayload, match="password"):
+        to_frames(Login(Decimal(1), "open sesame"))
+
+
+def test_the_last_of_many_texts_is_checked():
+    assert exact_writer(list[str])(["a"] * 100) is not None
+    assert exact_writer(list[str])(["a"] * 99 + [1]) is None
 
 
 @pytest.mark.parametrize("change", [{"count": 0}, {"code": "B"}, {"sizes": [10]}])

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from datetime import UTC, date, datetime, time
+from decimal import Decimal
 from enum import Enum, Flag
 from itertools import count
 from math import isfinite
@@ -20,6 +21,7 @@ import msgspec
 from zyre.conversion import models
 from zyre.conversion.annotations import field_types, members_of, reduce, split
 from zyre.conversion.arrays.layout import MAX_JSON_BYTES
+from zyre.conversion.forms import has_shape
 from zyre.conversion.kinds import cached_by_type, derives_from, is_model
 from zyre.conversion.reading import reader_of
 from zyre.conversion.records import fields_of, has_own_code, is_record
@@ -115,6 +117,12 @@ class _Source:
             yield f"if type({value}) not in {self.name(frozenset(members))}: return"
             yield f"if type({value}) is str: room -= len({value})"
             yield f"elif type({value}) is float and not isfinite({value}): return"
+        elif all(map(_sends_all_fields, others)) and not any(map(is_model, outer)):
+            # ``reader_of`` has made sure that such classes differ in their fields or in a tag.
+            yield f"if type({value}) not in {self.name(frozenset(members))}: return"
+            for member in others:
+                yield f"if type({value}) is {self.name(member)}:"
+                yield from _inner(self.tests(member, value, outer))
         else:
             raise TypeError("the receiver may choose another member")
 
@@ -123,6 +131,8 @@ class _Source:
             yield f"room -= len({value})"
         elif kind is datetime or kind is time:
             yield f"if {value}.tzinfo is not UTC and not is_fixed({value}.tzinfo): return"
+        elif kind is Decimal:
+            yield f"if not {value}.is_finite(): return"
         elif kind is tuple and arguments and ... not in arguments:
             parts = [self._new_name() for _ in arguments]
             yield f"{', '.join(parts)}, = {value}"
@@ -149,13 +159,18 @@ class _Source:
             are_alike = f"countOf(map(type, {value}), {kind}) == len({value})"
             yield f"if len({value}) <= {FEW_ELEMENTS} or not ({are_alike} and isfinite(sum({value}))):"
             yield from _inner(loop)
+        elif annotation is str:
+            yield f"if len({value}) <= {FEW_ELEMENTS} or countOf(map(type, {value}), str) < len({value}):"
+            yield from _inner(loop)
+            yield f"else: room -= sum(map(len, {value}))"
         else:
             yield from loop
 
     def _record(self, kind: Any, value: str, outer: tuple[type, ...]) -> Iterator[str]:
         fields, types = fields_of(kind), field_types(kind)
         has_rules = models.has_own_rules(kind) or kind.__pydantic_root_model__ if is_model(kind) else has_own_code(kind)
-        if has_rules or not is_written_alike(kind) or reader_of(kind).parse is None:
+        may_need_more = is_model(kind) or len(getattr(kind, "__dataclass_fields__", ())) > len(fields)  # an InitVar
+        if has_rules or not is_written_alike(kind) or (may_need_more and reader_of(kind).parse is None):
             raise TypeError(f"{kind} needs a rehearsal")
         self.needs_validation |= not is_model(kind) and any(map(is_model, outer))  # pydantic has its own rules for it
         yield f"room -= {BYTES_PER_ELEMENT * len(fields)}"
@@ -184,6 +199,12 @@ def _has_metadata(annotation: Any) -> bool:
     """Whether an annotation may have constraints that ``reduce`` would drop, as ``list[PositiveInt]`` has."""
     kind, arguments = split(annotation)
     return kind is Annotated or isinstance(kind, (TypeAliasType, NewType)) or any(map(_has_metadata, arguments))
+
+
+def _sends_all_fields(kind: Any) -> bool:
+    """Whether a class is always written as a dict with each of its fields."""
+    is_dict = is_record(kind) and not is_model(kind) and has_shape(kind)
+    return is_dict and all(field.is_always_sent for field in fields_of(kind))
 
 
 def _is_simple_leaf(kind: Any) -> bool:

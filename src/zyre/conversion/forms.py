@@ -8,7 +8,7 @@ from enum import Enum
 from typing import Annotated, Any, Final, Literal, NamedTuple
 
 from zyre.conversion.annotations import field_types, members_of, split
-from zyre.conversion.kinds import derives_from, is_array, is_model
+from zyre.conversion.kinds import cached_by_type, derives_from, is_array, is_model
 from zyre.conversion.records import fields_of, is_named_tuple, is_record, tag_of
 from zyre.conversion.writing import make_plain
 
@@ -47,6 +47,7 @@ _SCALARS: Final = (type(None), bool, int, float, str)
 _ALSO_ACCEPTED: Final = {"complex": "number", "array": "list"}
 
 
+@cached_by_type
 def form_of(kind: type) -> str:
     """Return the form of plain data that instances of a class are written in, such as "number" or "list"."""
     if is_array(kind):

@@ -4,13 +4,14 @@ takes plain data as its last argument, and raises Fault."""
 from __future__ import annotations
 
 import json
-from typing import Annotated, Any
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 
 from zyre.conversion import leaves
 from zyre.conversion.checking import convert
 from zyre.conversion.faults import Fault, mismatch, refusal, shorten, step_to
+from zyre.conversion.kinds import cached_by_type
 from zyre.conversion.marks import check_hashes, without_marks
 from zyre.conversion.records import fields_of, is_named_tuple
 
@@ -72,24 +73,48 @@ def _check_keys(keys: list[Any]) -> None:
 
 
 def read_record(kind: Any, shape: Any, keys: list[str], data: object) -> object:
-    config = getattr(kind, "__struct_config__", None)
-    is_list = is_named_tuple(kind) or (config is not None and config.array_like)
+    is_list, forbids_unknown, parameters, others, optional = _layout_of(kind)
     if is_list and isinstance(data, list):
         data = dict(zip(keys, data, strict=False))
     if not isinstance(data, dict):
         raise mismatch(f"a {'list or ' * is_list}dict with the fields of {kind.__name__}", data)
-    if config is not None and config.forbid_unknown_fields and (unknown := data.keys() - keys):
+    if forbids_unknown and (unknown := data.keys() - keys):
         raise Fault("is unknown").within(f".{shorten(str(unknown.pop()))}")
-    defaults = {field.key for field in fields_of(kind) if field.defaults_to_none and data.get(field.key) is None}
-    values = convert({key: data[key] for key in keys if key in data and key not in defaults}, shape)
-    fields = [field for field in fields_of(kind) if field.key in values]
+    given = {key: data[key] for key in keys if key in data}
+    for key in optional:
+        if given.get(key) is None:
+            given.pop(key, None)
+    values = convert(given, shape)
     try:
-        record = kind(**{field.parameter: values[field.key] for field in fields if field.parameter is not None})
+        record = kind(**{parameter: values[key] for key, parameter in parameters if key in values})
     except RecursionError:
         raise
     except Exception as error:  # the program's own __post_init__ or validator
         raise refusal(kind, error) from None
-    for field in fields:
-        if field.parameter is None:
-            object.__setattr__(record, field.name, values[field.key])
+    for key, name in others:
+        if key in values:
+            object.__setattr__(record, name, values[key])
     return record
+
+
+class _Layout(NamedTuple):
+    is_list: bool
+    forbids_unknown: bool
+    parameters: list[tuple[str, str]]
+    """The key and the parameter of each field that the constructor takes."""
+    others: list[tuple[str, str]]
+    """The key and the name of each other field."""
+    optional: list[str]
+    """The keys of the fields that default to None."""
+
+
+@cached_by_type
+def _layout_of(kind: Any) -> _Layout:
+    config, fields = getattr(kind, "__struct_config__", None), fields_of(kind)
+    return _Layout(
+        is_named_tuple(kind) or (config is not None and config.array_like),
+        config is not None and config.forbid_unknown_fields,
+        [(field.key, field.parameter) for field in fields if field.parameter is not None],
+        [(field.key, field.name) for field in fields if field.parameter is None],
+        [field.key for field in fields if field.defaults_to_none],
+    )

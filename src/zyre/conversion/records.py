@@ -29,8 +29,11 @@ class Field(NamedTuple):
 def is_record(kind: object) -> bool:
     """Whether the instances of a class have named fields. This excludes TypedDict and NamedTuple, which are written
     as any other dict or tuple."""
-    if not isinstance(kind, type):
-        return False
+    return isinstance(kind, type) and _has_fields(kind)
+
+
+@cached_by_type
+def _has_fields(kind: type) -> bool:
     marks = ("__dataclass_fields__", "__attrs_attrs__", "__struct_fields__")
     return any(hasattr(kind, mark) for mark in marks) or is_model(kind)
 
