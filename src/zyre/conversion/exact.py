@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from datetime import UTC, date, datetime, time
-from decimal import Decimal
 from enum import Enum, Flag
 from itertools import count
 from math import isfinite
@@ -131,7 +130,7 @@ class _Source:
             yield f"room -= len({value})"
         elif kind is datetime or kind is time:
             yield f"if {value}.tzinfo is not UTC and not is_fixed({value}.tzinfo): return"
-        elif kind is Decimal:
+        elif derives_from(kind, "decimal", "Decimal") and is_written_alike(kind):
             yield f"if not {value}.is_finite(): return"
         elif kind is tuple and arguments and ... not in arguments:
             parts = [self._new_name() for _ in arguments]
