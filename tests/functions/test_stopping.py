@@ -115,3 +115,19 @@ def test_a_plain_function_learns_of_its_cancellation(lan, end):
     lan.run_until(lambda: steps[-1] == "end", within=20)
     assert len(steps) > 5
     assert not zyre.cancelled()
+
+
+def test_a_function_that_has_stopped_at_the_timeout_sends_no_partial_result(lan):
+    """A caller whose timer is late would take it for the whole result."""
+    worker, boss = lan.node("worker"), lan.node("boss")
+
+    @worker.function
+    def search() -> str:
+        while not zyre.cancelled():
+            lan.sleep(0.1)
+        return "half"
+
+    with pytest.raises(zyre.RequestTimeout):
+        boss.remote(search, timeout=3)()
+    lan.run_for(2)
+    assert "late" not in boss.statistics().calls

@@ -179,12 +179,10 @@ class TestTime:
 
     def test_no_answer_in_time(self, lan):
         alice, bob = pair(lan)
-        release = []
 
         @bob.service("slow")
         def slow(request):
             lan.sleep(3)
-            release.append(request.cancelled)
             return "late"
 
         began = lan.now

@@ -107,8 +107,8 @@ class Job:
         deadlocks; see ``nested_requests``."""
 
     def is_wanted(self) -> bool:
-        """Whether the request has not been cancelled. Unlike ``Request.cancelled``, this ignores the request's
-        timeout."""
+        """Whether the request has not been cancelled. A timeout counts only after ``Request.cancelled`` has reported
+        it."""
         return not self.request._was_cancelled
 
 

@@ -76,8 +76,13 @@ class Request(Payload):
 
     @property
     def cancelled(self) -> bool:
-        """Whether the caller has stopped waiting, because it has cancelled the request, has timed out, or has left."""
-        return self._was_cancelled or not self.time_left
+        """Whether the caller has stopped waiting, because it has cancelled the request, has timed out, or has left.
+
+        Once a function has read True here, its reply is not sent, because it may be incomplete.
+        """
+        if not self.time_left:
+            self._was_cancelled = True
+        return self._was_cancelled
 
     @cancelled.setter
     def cancelled(self, value: bool) -> None:
