@@ -111,6 +111,10 @@ class Job:
         it."""
         return not self.request._was_cancelled
 
+    def is_awaited(self) -> bool:
+        """Whether the request is neither cancelled nor past its timeout. Asking this has no effect on the reply."""
+        return self.is_wanted() and self.request.time_left > 0
+
 
 class Serving:
     """The services of one node, and all requests for them that wait or run."""

@@ -49,7 +49,7 @@ class StuckCalls:
         warnings for the log: one for each service, however many of its calls hang."""
         warnings = []
         running = (job for job in self._serving.running if not job.service.name.startswith(_OWN_SERVICES_PREFIX))
-        cancelled = sorted((job for job in running if job.request.cancelled), key=lambda job: job.number)
+        cancelled = sorted((job for job in running if not job.is_awaited()), key=lambda job: job.number)
         for job in self._overdue.advance(cancelled, elapsed):
             if not any(other.service is job.service for other in job.queue.stuck):
                 warnings.append(_warning(job))

@@ -26,7 +26,7 @@ def running_calls(calls: Calls, last_messages: LastMessages, end: End) -> Steps:
     }:
         if now() >= streams_end_at:
             calls.streams.end_outgoing()
-        wanted = [job for job in awaited if not job.request.cancelled and job.stream is None]
+        wanted = [job for job in awaited if job.is_awaited() and job.stream is None]
         if not wanted and now() >= began + _CANCELLED_GRACE_PERIOD:
             return
         names = ", ".join(sorted({f"{job.service.name!r} by {job.request.name}" for job in wanted}))
