@@ -118,7 +118,7 @@ def test_a_plain_function_learns_of_its_cancellation(lan, end):
 
 
 def test_a_function_that_has_stopped_at_the_timeout_sends_no_partial_result(lan):
-    """A caller whose timer is late would take it for the whole result."""
+    """If the caller's timer were late, it would take the partial result for the whole one."""
     worker, boss = lan.node("worker"), lan.node("boss")
 
     @worker.function

@@ -1,8 +1,10 @@
 """One member's object, without a log: exceptions, ids, snapshots, and classes that cannot be replicated."""
 
 import copy
+import importlib.util
 import itertools
 import json
+import sys
 from collections import defaultdict
 from dataclasses import dataclass, field, make_dataclass, replace
 from datetime import date
@@ -279,3 +281,36 @@ def test_a_copy_refuses_changes_and_serves_as_an_ordinary_value():
     )
     copy.deepcopy(read)["rows"][1].clear()
     assert read == value
+
+
+RULES = """
+RATES = {"pie": 7}
+UNUSED = 1
+class Box:
+    def count(self): return 6
+def tax(item): return RATES[item] * Box().count()
+def other(): return 8
+"""
+TILL = """
+import dataclasses, rules
+def price(item): return 3 + rules.tax(item)
+@dataclasses.dataclass
+class Till:
+    FEE = 5
+    def charge(self, item: str) -> int: return price(item) + self.FEE
+    def beep(self) -> int: return 9
+"""
+
+
+@pytest.mark.parametrize(("digit", "matters"), [*((digit, True) for digit in "3567"), *((one, False) for one in "189")])
+def test_the_version_of_a_method_covers_the_code_and_constants_that_it_names(tmp_path, monkeypatch, digit, matters):
+    def version(folder, old):
+        folder.mkdir()
+        for name, text in (("rules", RULES), ("till", TILL)):
+            (path := folder / f"{name}.py").write_text(text.replace(old, "0"))
+            spec = importlib.util.spec_from_file_location(name, path)
+            monkeypatch.setitem(sys.modules, name, module := importlib.util.module_from_spec(spec))
+            spec.loader.exec_module(module)
+        return Definition(module.Till, zyre.Replicated).methods["charge"].version
+
+    assert (version(tmp_path / "before", "0") != version(tmp_path / "after", digit)) is matters

@@ -145,10 +145,12 @@ class Function:
             return
         details, lines = b"", []
         if len(request.content) == 2 and (expected := decode_names(request.content[1]).raises):
-            from zyre.functions.own_exceptions import details_of, is_from_library
+            from zyre.functions.own_exceptions import details_of
+            from zyre.support.system.libraries import is_library
 
             module = getattr(self.function, "__module__", None) or ""
-            is_private = is_from_library(error, module) and not self._offers.is_from_paired(request)
+            # A library's exception may hold what the program never meant to show, such as the output of a command.
+            is_private = is_library(type(error).__module__, module) and not self._offers.is_from_paired(request)
             details = details_of(error, expected, room=0) if is_private else details_of(error, expected)
         if self._sends_traceback and not details:
             with suppress(Exception):  # ``logging`` raises ValueError if the function has closed standard error

@@ -7,7 +7,6 @@ names with its own classes. It imports nothing, and runs no ``__init__``.
 
 from __future__ import annotations
 
-import sys
 import typing
 from collections.abc import Collection, Iterator
 from contextlib import suppress
@@ -19,7 +18,7 @@ from zyre.conversion import UnsendableValue, WrongValue, from_frames, from_plain
 from zyre.errors import InvalidType, ServiceError
 from zyre.support.plain_text import safe, text_of
 
-__all__ = ["Expected", "ExceptionClasses", "details_of", "is_from_library"]
+__all__ = ["Expected", "ExceptionClasses", "details_of"]
 
 type ExceptionClasses = type[Exception] | tuple[type[Exception], ...]
 
@@ -84,15 +83,6 @@ def details_of(error: Exception, expected: Collection[str], room: int = _MAX_VAL
     fields = {name: value for name, value in every.items() if fits(value)}
     args = list(error.args) if fits(error.args) else [text_of(error)[:1000]]
     return to_frames([classes, args, fields, [name for name in every if name not in fields]])[0]
-
-
-def is_from_library(error: Exception, program: str) -> bool:
-    """Whether an exception's class belongs to Python, or to an installed package other than that of the module
-    ``program``. Its attributes may hold what the program never meant to show, such as the output of a command."""
-    module = type(error).__module__
-    package, path = module.partition(".")[0], getattr(sys.modules.get(module), "__file__", None) or ""
-    is_installed = package in sys.stdlib_module_names or "site-packages" in path or "dist-packages" in path
-    return is_installed and package != program.partition(".")[0]
 
 
 def _fields_of(error: Exception) -> dict[str, Any]:

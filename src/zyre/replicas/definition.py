@@ -4,10 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import inspect
-import re
-import zlib
 from collections.abc import Callable
-from contextlib import suppress
 from types import FunctionType
 from typing import Any, get_type_hints
 
@@ -17,6 +14,7 @@ from zyre.conversion.records import fields_of
 from zyre.conversion.untyped import check_untyped, has_any
 from zyre.errors import InvalidType
 from zyre.replicas.encoding import Encoding
+from zyre.replicas.versions import version_of
 
 __all__ = ["Definition", "Method"]
 
@@ -26,8 +24,7 @@ class Method:
 
     def __init__(self, kind: type, name: str, function: Callable[..., Any]) -> None:
         self.name, self._function = name, function
-        self.version = _version_of(kind, name)
-        """A checksum of the source of the method and of the members that it uses, or 0 if the source is unknown."""
+        self.version = version_of(kind, name)
         self._title = title = f"{kind.__name__}.{name}"
         tests = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
         if any(test(function) for test in tests):
@@ -89,16 +86,6 @@ class Method:
 
     def decode_result(self, frame: bytes) -> Any:
         return from_frames((frame,), self._result, f"the result of {self._title}")
-
-
-def _version_of(kind: type, method: str) -> int:
-    names, source = [method], ""
-    for name in names:
-        for member in (vars(base)[name] for base in kind.__mro__ if name in vars(base)):
-            with suppress(OSError, TypeError):  # it is no function, or was typed at a prompt
-                source += (text := inspect.getsource(getattr(member, "fget", member)))
-                names += sorted(set(re.findall(r"(?:self|super\(\))\.(\w+)", text)) - set(names))
-    return zlib.crc32("".join(source.split()).encode())
 
 
 def _type_of(parameter: inspect.Parameter, hint: Any) -> Any:

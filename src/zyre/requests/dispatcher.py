@@ -159,8 +159,9 @@ class Calls:
         woken in that time. Each worker that takes a request wakes the next one if needed, so a burst of quick requests
         uses only a few threads."""
         self._is_burst = False
-        """Whether requests or replies are arriving several at a time. A worker that takes a request for a quick
-        function then wakes no other one. If it blocks after all, the next read or the burst's end does."""
+        """Whether requests or replies are arriving several at a time. Further threads would then only compete for the
+        GIL, so a worker that takes a request for a quick function wakes no other worker. If that function blocks after
+        all, the next read or the end of the burst wakes one."""
         self._is_refusing = False
         """Whether a worker thread is sending refusals. That thread also sends any that are added before it has
         finished, so no second thread is needed."""

@@ -152,7 +152,7 @@ def connect(
     Returns the parts, the number of references to them that are not the program's, and the ids of the records.
     """
     parts, seen = [whole], {id(whole)}
-    holders = []
+    holders = []  # the parts that may refer to other parts
     for part in parts:
         if _is_flat(part):
             continue
