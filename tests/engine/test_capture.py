@@ -23,6 +23,7 @@ def capture():
     seen, over = bytearray(), threading.Event()
     with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(_ALL)) as wire:
         wire.settimeout(0.1)
+        wire.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 32 << 20)  # packets are dropped while the buffer is full
 
         def listen():
             while True:

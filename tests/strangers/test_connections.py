@@ -185,6 +185,7 @@ def test_the_wire_shows_nothing_that_paired_computers_send(is_paired, home, comp
         meet(one, other)
         one.whisper(other.uuid, words[0])
         go_direct(one, other)
+        expect(other, zyre.Whisper, content=(words[0],))
         one.whisper(other.uuid, words[1])
         expect(other, zyre.Whisper, content=(words[1],))
         other.files.receive(tmp_path / "inbox", accept="always")
